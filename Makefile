@@ -41,7 +41,7 @@ export KUBE_BIN
 
 WEB := ui/web
 FUZZ := scope/fuzz
-CLASSIFIER := node/probe/tests/classifier
+CLASSIFIER := node/probe/connections/tests/classifier
 FUZZ_TARGETS := $(basename $(notdir $(wildcard $(FUZZ)/fuzz_targets/*.rs)))
 # For `make fuzz`: seconds per fuzz target.
 FUZZ_SECONDS ?= 5

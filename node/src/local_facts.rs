@@ -65,7 +65,7 @@ pub(crate) struct LocalFacts {
     /// Keys whose preferred fact may differ from the published one.
     changed_keys: BTreeSet<FactKey>,
     metrics: Vec<MetricBlock>,
-    requests: probe::requests::RequestReport,
+    requests: probe::RequestReport,
     summary: Option<MetricSummary>,
     /// See [`DiskMetrics::used`](topology::model::metrics::DiskMetrics::used).
     disk_used: Option<u32>,
@@ -394,10 +394,9 @@ fn merge_metrics(first: ContainerMetrics, second: &ContainerMetrics) -> Containe
 
 #[cfg(test)]
 mod tests {
-    use topology::ProcessId;
-    use topology::Timestamp;
     use topology::model::fact::{Limit, Process};
     use topology::model::metrics::ContainerSample;
+    use topology::{ProcessId, Timestamp};
 
     use super::*;
 

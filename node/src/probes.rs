@@ -9,7 +9,7 @@ use probe::orchestrators::kubernetes::{self, Kubernetes};
 use probe::orchestrators::swarm::Swarm;
 use probe::schedule::EarlyRoundTrigger;
 use probe::{
-    ProbeUpdate, SourceId, certificates, connections, cri, docker, host, names, process, requests, saturation, systemd,
+    ProbeUpdate, SourceId, certificates, connections, cri, docker, host, limits, names, process, requests, systemd,
 };
 use tokio::sync::watch;
 use topology::Timing;
@@ -86,7 +86,7 @@ pub(crate) struct ProbeChannels {
     pub(crate) aggregates: connections::AggregateChannels,
     pub(crate) viewers: probe::Viewers,
     pub(crate) signals: probe::signals::SignalQueue,
-    pub(crate) checks: watch::Receiver<connections::CheckConnections>,
+    pub(crate) checks: watch::Receiver<flows::CheckConnections>,
 }
 
 /// Starts the configured probes. A probe that fails later does not end the peer.
@@ -113,13 +113,9 @@ pub(crate) fn start(
 
     let host =
         host::Config { proc_root: root.clone(), name: config.hostname.clone(), services: config.services.clone() };
-    let names = names::Config {
-        received: aggregates.names.clone(),
-        signals: signals.clone(),
-        own_names,
-        ..names::Config::new(root.clone())
-    };
+    let names = names::Config { signals: signals.clone(), own_names, ..names::Config::new(root.clone()) };
     let channels = connections::ConnectionProbeChannels {
+        names: Arc::new(names.received.clone()),
         updates: updates.clone(),
         processes: processes.clone(),
         nudge: connection_trigger.clone(),
@@ -246,7 +242,7 @@ pub(crate) fn start_on_facts(
     ));
     if config.limits {
         let root = config.proc_root.clone();
-        let probe = saturation::spawn(root, facts.clone(), signals.clone(), updates.clone(), tasks.stop());
+        let probe = limits::spawn(root, facts.clone(), signals.clone(), updates.clone(), tasks.stop());
         tasks.spawn(probe);
     } else {
         let reason = "switched off by --no-limits: exhausted limits and stopped servers cause no problems";

@@ -7,7 +7,7 @@ use std::time::Duration;
 use api::sites::CheckResults;
 use checks::{Call, CheckConfig, Checker, LookUp};
 use diagnosis::Moment;
-use probe::connections::CheckConnections;
+use flows::CheckConnections;
 use probe::schedule::{Watchdog, read_clocks};
 use probe::{ProbeUpdate, SourceId, UpdateSender};
 use rpc::documents::HostDocuments;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use api::sites::{CheckResults, CheckedPeriod};
 use diagnosis::Moment;
-use probe::connections::CheckConnections;
+use flows::CheckConnections;
 use serde::{Deserialize, Serialize};
 use shared_settings::Watched;
 use topology::cluster::HostEntry;

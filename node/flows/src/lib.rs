@@ -32,6 +32,7 @@
 //! [`topology::cluster::aggregates`], and `tracker/flow_table/review.rs` for the choice of the 32 addresses.
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
+mod check_connections;
 mod input;
 mod process;
 mod spare_room;
@@ -39,6 +40,7 @@ mod totals;
 mod tracker;
 mod translation;
 
+pub use check_connections::{CERTIFICATE_CLIENT, CheckConnections};
 pub use input::{
     ClosedUdpSocket, EndSource, EndedConnections, NamespaceReport, RoundInput, SocketCookie, SocketEnd, SocketSnapshot,
     Task, UdpFlow,

@@ -6,7 +6,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use crate::schedule::thread_cpu_time;
+use probe_base::schedule::thread_cpu_time;
 
 /// A thread is left behind if it has finished no call in this time.
 const TIMEOUT: Duration = Duration::from_secs(1);

@@ -12,7 +12,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use connections::netns::run_in_each_netns;
 use parking_lot::Mutex;
+use probe_base::schedule::{ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
+use probe_base::signals::SignalQueue;
+use probe_base::{OwnFacts, SourceId, UpdateSender, schedule};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -22,13 +26,7 @@ use topology::model::graph::HostGraph;
 use topology::model::signal::Signal;
 use topology::{Cluster, Netns, Timestamp};
 
-pub(crate) use handshake::OWN_ADDRESS;
 pub use handshake::{AnyCertificate, parse};
-
-use crate::connections::netns::run_in_each_netns;
-use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
-use crate::signals::SignalQueue;
-use crate::{OwnFacts, SourceId, UpdateSender};
 
 const SCHEDULE: ProbeSchedule =
     ProbeSchedule { name: SourceId::Certificates, other_sources: &[], base: Duration::from_secs(5), budget: 1.0 };

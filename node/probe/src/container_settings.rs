@@ -8,8 +8,7 @@ use std::sync::LazyLock;
 use topology::model::fact::{Container, ResourceLimits, SettingHashes};
 use topology::model::workload::labels::{POD_NAME, POD_UID};
 
-use crate::docker::ShownVariables;
-use crate::docker::convert::{NAME_BYTES_MAX, cut, short};
+use crate::container_texts::{NAME_BYTES_MAX, ShownVariables, cut, short};
 
 /// The variables of a container are not compared if it has more of them.
 const VARIABLES_MAX: usize = 512;

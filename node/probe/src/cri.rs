@@ -24,6 +24,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use probe_base::own_container::{host_path, path_on_host};
+use probe_base::schedule::{ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
+use probe_base::{ProbeUpdate, SourceId, UpdateSender, schedule};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -33,10 +36,8 @@ use topology::model::fact::{SourceState, SourceStatus};
 pub use self::client::{RuntimeClient, RuntimeError, RuntimeRequest};
 use self::runtime::{CONTAINERS_MAX, CriRuntime, RuntimeState};
 pub use self::runtime_info::{RuntimeCapabilities, RuntimeInfo, RuntimeProcess, RuntimeSpec, parse};
-use crate::docker::ShownVariables;
-use crate::host::{host_path, path_on_host};
-use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
-use crate::{ProbeUpdate, RuntimeContainers, SourceId, UpdateSender};
+use crate::RuntimeContainers;
+use crate::container_texts::ShownVariables;
 
 /// Sockets of containerd, in the order in which they are tried. The last one is the usual socket. The others belong to k3s and RKE2,
 /// to k0s, and to MicroK8s. They are tried first, because on a host with one of these programs, the usual socket can belong to

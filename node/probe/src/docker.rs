@@ -51,11 +51,10 @@ mod user_daemons;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::hash::{BuildHasher as _, Hasher as _, RandomState};
-use std::io;
 use std::pin::pin;
 use std::sync::Arc;
-use std::thread;
 use std::time::Duration;
+use std::{io, thread};
 
 use rustix::io::Errno;
 use rustix::process::{Pid, test_kill_process};
@@ -74,9 +73,11 @@ pub use self::exchange::{ExchangeError, error_message, exchange};
 use self::publisher::{DockerPublisher, HubClosed};
 use self::registry::ContainerRegistry;
 use self::session::{DaemonSession, now_unix};
-use super::schedule::{Watchdog, supervise, thread_cpu_time};
-use super::{ProbeUpdate, RuntimeContainers, SourceId, UpdateSender};
+use super::RuntimeContainers;
+pub use crate::container_texts::ShownVariables;
 use limits::Backoff;
+use probe_base::schedule::{Watchdog, supervise, thread_cpu_time};
+use probe_base::{ProbeUpdate, SourceId, UpdateSender};
 
 /// The daemons that root runs. Each has a probe, even while the daemon does not exist.
 pub const DAEMONS: [SourceId; 2] = [SourceId::Docker, SourceId::Podman];
@@ -99,20 +100,6 @@ pub struct Config {
     pub timing: DockerTiming,
     /// The part of the environment variables of containers that the map shows.
     pub variables: ShownVariables,
-}
-
-/// The part of the environment variables of containers that the map shows.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ShownVariables {
-    /// Nothing.
-    None,
-    /// Their names.
-    Names,
-    /// Their names. The controls return the values, without secrets.
-    #[default]
-    OnRequest,
-    /// Their names and values, without secrets.
-    Masked,
 }
 
 impl Config {

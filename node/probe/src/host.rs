@@ -1,32 +1,30 @@
 //! The host probe: operating system, networks, CPU, memory, IO and temperatures of the machine.
 
+mod address_changes;
 mod hardware;
-pub(super) mod networks;
 mod os_release;
-mod own_container;
 mod resolvers;
 mod resources;
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use connections::{netns, networks};
+use probe_base::io_counters::{DiskLayers, IoCounters, IoMeter, parse_diskstats};
+use probe_base::own_container::{self};
+use probe_base::process::{INIT, host_netns, netns_by};
+use probe_base::schedule::{ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
+use probe_base::{ProbeUpdate, SourceId, UpdateSender, kernel_file, schedule};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use topology::Netns;
 use topology::model::fact::{Fact, Host, SourceState, SourceStatus};
 use topology::model::metrics::{DiskMetrics, HostMetrics, IoRates, MetricBlock};
 use topology::model::services::ServiceRule;
 
-pub(crate) use own_container::{host_path, lasting_path, path_on_host};
-pub use own_container::{is_in_container, join_host_cgroups};
+pub use probe_base::own_container::{is_in_container, join_host_cgroups};
 pub use resources::{CpuTimes, HostMemory, HostResources, load1_hundredths};
 
-use crate::connections::address_changes::AddressChanges;
-use crate::connections::netns;
-use crate::io_counters::{DiskLayers, IoCounters, IoMeter, parse_diskstats};
-use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
-use crate::{ProbeUpdate, SourceId, UpdateSender, kernel_file};
+use crate::host::address_changes::AddressChanges;
 
 /// Normal interval of the rounds. Each round reads the metrics.
 const HOST_POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -40,9 +38,6 @@ const RELEASE_ROUNDS: u32 = 30;
 
 /// Number of rounds between two readings of the traffic. The file has a line for each container.
 const TRAFFIC_ROUNDS: u32 = 5;
-
-/// Pid of the host's first process, which is in the host's own namespaces.
-const INIT: u32 = 1;
 
 /// Configuration of the probe.
 #[derive(Clone, Debug)]
@@ -251,18 +246,6 @@ impl HostProbe {
     }
 }
 
-/// The network namespace of the host's first process. If that namespace cannot be read, the result is this peer's own
-/// namespace.
-pub(crate) fn host_netns(proc_root: &Path) -> Option<Netns> {
-    netns_by(proc_root, &INIT.to_string()).or_else(|| netns_by(proc_root, "self"))
-}
-
 fn boot_id(proc_root: &Path) -> String {
     kernel_file::read(&proc_root.join("sys/kernel/random/boot_id")).unwrap_or_default().trim().to_owned()
-}
-
-fn netns_by(proc_root: &Path, process: &str) -> Option<Netns> {
-    let target = fs::read_link(proc_root.join(process).join("ns/net")).ok()?;
-    let inode = target.to_str()?.strip_prefix("net:[")?.strip_suffix(']')?;
-    inode.parse().ok().map(Netns)
 }

@@ -51,14 +51,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use probe_base::schedule::{ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
+use probe_base::signals::SignalQueue;
+use probe_base::{ProbeUpdate, SourceId, UpdateSender, schedule};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use topology::model::fact::{Fact, REMOTE_NAMES_MAX, SourceState, SourceStatus};
 
-use super::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
-use super::signals::SignalQueue;
-use super::{ProbeUpdate, SourceId, UpdateSender};
 use askers::AskerNamespaces;
 use lookup_signals::LookupSignals;
 use published::PublishedNames;
@@ -84,7 +84,7 @@ const NAMES_PER_ASKER_KEPT: usize = NAMES_PER_ASKER_MAX + 1;
 /// expired.
 const QUIET_ROUNDS_MAX: u32 = 60;
 
-pub use super::connections::RemoteAddresses;
+pub use connections::RemoteAddresses;
 pub use received::ReceivedNames;
 
 /// The DNS servers for reverse lookups.

@@ -6,13 +6,12 @@
 pub mod kubernetes;
 pub mod swarm;
 
+use probe_base::SourceId;
 use serde_json::Value;
 use topology::model::fact::{Object, SourceStatus, Trouble, TroubleKind};
 use topology::model::graph::HostGraph;
 use topology::model::signal::Signal;
 use topology::{ClusterId, Timestamp};
-
-use crate::SourceId;
 
 /// Maximum number of objects of one kind.
 const OBJECTS_MAX: usize = 8192;

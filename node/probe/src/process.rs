@@ -9,16 +9,13 @@
 mod container_io;
 mod containers;
 mod coverage;
-pub(crate) mod cpu_clock;
 mod details;
 mod display_name;
 mod host_workloads;
-mod living_thread;
 mod open_stats;
 pub(crate) mod procfs;
 mod scan;
 mod scanned_process;
-mod stat;
 mod users;
 
 use std::collections::BTreeMap;
@@ -26,6 +23,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use connections::NetworkRoles;
+use flows::ProcessTable;
+use probe_base::cgroup::UnmeasuredContainers;
+use probe_base::schedule::{ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
+use probe_base::{ProbeUpdate, SourceId, UpdateSender, Viewers, schedule};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -35,17 +37,12 @@ use topology::{ContainerId, FactKey};
 
 pub use display_name::COMMAND_LINE_BYTES_MAX;
 pub use host_workloads::WorkloadHints;
-pub use living_thread::living_thread;
+pub use probe_base::process::ProcessStat;
+pub use probe_base::process::living_thread;
 pub use scan::{Config, ProcessScanResult, ProcessScanner};
-pub use stat::ProcessStat;
 
-use crate::cgroup::UnmeasuredContainers;
-use crate::connections::NetworkRoles;
-use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
 use crate::systemd::Units;
-use crate::{
-    ContainerInit, ContainerInits, ProbeUpdate, ProcessTable, RuntimeContainers, SourceId, UpdateSender, Viewers,
-};
+use crate::{ContainerInit, ContainerInits, RuntimeContainers};
 
 /// Maximum number of processes per host. If there are more, the processes with the highest pids are left out, and the status
 /// gives their number.
@@ -55,11 +52,6 @@ pub const PROCESSES_MAX: usize = 20_000;
 pub const PROCESS_SCAN_INTERVAL: Duration = Duration::from_secs(2);
 const _: () =
     assert!(PROCESS_SCAN_INTERVAL.as_secs() * (schedule::STRETCH_MAX as u64) < flows::PROCESS_WAIT_MAX.as_secs());
-
-/// Scans leave out processes that are younger than this, unless a container has just started or ended. Most commands of
-/// scripts and health checks end sooner. They would cause two changes of facts each, and nobody could see them on the map.
-/// Their connections count for their ancestors. `SHORT_PROCESS_NS` in `tracer.bpf.c` has the same value.
-pub const SHORT_PROCESS: Duration = Duration::from_millis(300);
 
 /// CPU budget of the probe, as a share of one CPU. Scans of 110 processes need about a twentieth of the budget, so scans of
 /// up to two thousand processes are not delayed.

@@ -7,10 +7,10 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
+use connections::netns::run_in_host_netns;
 use nix::libc;
 use topology::model::signal::Signal;
 
-use crate::connections::netns::run_in_host_netns;
 use crate::packet_socket::PacketSocket;
 use crate::packet_socket::steps::{
     LOOPBACK, PACKET_OUTGOING, TCP, ancillary, byte, byte_after, equal, fixed_header_length, half_after, header_length,

@@ -15,23 +15,23 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use connections::ebpf::RequestCounter;
+use flows::{CERTIFICATE_CLIENT, CheckConnections};
 use limits::Backoff;
+use probe_base::cgroup::CgroupMounts;
+use probe_base::schedule::{ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
+use probe_base::signals::SignalQueue;
+use probe_base::{OwnFacts, ProbeUpdate, RequestReport, SourceId, UpdateSender, schedule};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use topology::ProcessId;
 use topology::model::fact::{Direction, SourceState, SourceStatus};
 use topology::model::graph::HostGraph;
-use topology::model::metrics::{ContainerMetrics, ContainerSample, RequestProtocol, RequestRates, RequestSample};
+use topology::model::metrics::{RequestProtocol, RequestSample};
 use topology::model::signal::Signal;
 
-use crate::certificates::{OWN_ADDRESS, TlsNews, TlsPorts};
-use crate::cgroup::CgroupMounts;
-use crate::connections::CheckConnections;
-use crate::connections::ebpf::RequestCounter;
-use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
-use crate::signals::SignalQueue;
-use crate::{OwnFacts, ProbeUpdate, SourceId, UpdateSender};
+use crate::certificates::{TlsNews, TlsPorts};
 use namespaces::NamespaceFinder;
 use tally::Tally;
 
@@ -53,29 +53,6 @@ const REPORTED_FOR: Duration = Duration::from_secs(60);
 
 /// The cgroups of processes are read again after this time, because a process can move.
 const CGROUPS_KEPT: Duration = Duration::from_secs(60);
-
-/// The recent requests of a host.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RequestReport {
-    /// By the serial of the flow, ascending.
-    pub flows: Vec<(u32, RequestSample)>,
-    /// By the prefix of the ID of the container that serves them, ascending.
-    pub containers: Vec<(u64, RequestRates)>,
-}
-
-impl RequestReport {
-    /// Fills the columns of the requests.
-    #[must_use]
-    pub fn add_to(&self, block: ContainerMetrics) -> ContainerMetrics {
-        if self.containers.is_empty() {
-            return block;
-        }
-        let of = |id| self.containers.binary_search_by_key(&id, |(id, _)| *id).map(|row| self.containers[row].1);
-        let rows =
-            block.rows().map(|(id, sample)| (id, ContainerSample { requests: of(id).unwrap_or_default(), ..sample }));
-        ContainerMetrics::of_rows(block.at, rows)
-    }
-}
 
 /// Starts the probe.
 ///
@@ -190,7 +167,7 @@ impl RequestProbe {
             let mut rows =
                 [self.counter.take_rows(), self.counter.take_unanswered(QUERY_TIMEOUT), self.counter.waiting()]
                     .concat();
-            rows.retain(|row| row.key.remote != OWN_ADDRESS);
+            rows.retain(|row| row.key.remote != CERTIFICATE_CLIENT);
             if now.saturating_duration_since(self.cgroups_since) >= CGROUPS_KEPT {
                 self.cgroups.clear();
                 self.cgroups_since = now;

@@ -13,11 +13,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use probe_base::SourceId;
 use topology::ContainerId;
 use topology::model::fact::Container;
 use topology::model::workload::is_sandbox;
-
-use crate::SourceId;
 
 /// The containers of one runtime.
 pub type ContainerInits = BTreeMap<ContainerId, ContainerInit>;

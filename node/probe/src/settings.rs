@@ -1,6 +1,7 @@
 //! The source `settings`: it notices edits of configuration files, and a firewall that cuts off the containers.
 
 mod files;
+mod firewall;
 mod listing;
 #[cfg(test)]
 mod tests;
@@ -8,15 +9,15 @@ mod tests;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use probe_base::schedule::{ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
+use probe_base::signals::SignalQueue;
+use probe_base::{OwnFacts, SourceId, UpdateSender, schedule};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use topology::model::fact::{ChangeAction, SourceState, SourceStatus};
 use topology::model::signal::{Holder, Signal};
 
-use crate::connections::firewall::Firewall;
-use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
-use crate::signals::SignalQueue;
-use crate::{OwnFacts, SourceId, UpdateSender};
+use crate::settings::firewall::Firewall;
 use files::ConfigurationFiles;
 
 const SCHEDULE: ProbeSchedule =

@@ -14,6 +14,9 @@ use std::time::{Duration, Instant};
 use futures_util::FutureExt as _;
 use futures_util::future::{Fuse, FusedFuture as _};
 use limits::backoff::Backoff;
+use probe_base::cgroup::{boot_id, plain_id};
+use probe_base::own_container::host_path;
+use probe_base::{ProbeUpdate, SourceId, UpdateSender};
 use tokio::sync::watch;
 use tokio::time::sleep;
 use topology::ContainerId;
@@ -23,9 +26,6 @@ use topology::model::workload::programs::SYSTEMD;
 pub use bus::{BusError, Job, Systemd};
 pub use unit::UnitState;
 
-use crate::cgroup::{boot_id, plain_id};
-use crate::host::host_path;
-use crate::{ProbeUpdate, SourceId, UpdateSender};
 use bus::{Event, Properties};
 use unit::Unit;
 

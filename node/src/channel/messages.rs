@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use diagnosis::{LogFindings, LogInterest, LogReading};
-use probe::connections::{CheckConnections, MeshProcess};
+use flows::CheckConnections;
+use probe::connections::MeshProcess;
 use serde::{Deserialize, Serialize};
 use serde_with::{As, Bytes};
 use topology::cluster::aggregates::{AggregatedAddresses, InternetAddresses};

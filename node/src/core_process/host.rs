@@ -8,7 +8,8 @@ use std::time::Instant;
 use access::Role;
 use control::{Controls, UnitControls};
 use diagnosis::Quote;
-use probe::connections::{AggregateChannels, CheckConnections, FlowsToMark, MeshProcess};
+use flows::CheckConnections;
+use probe::connections::{AggregateChannels, FlowsToMark, MeshProcess};
 use probe::refusals::Refusals;
 use probe::signals::SignalQueue;
 use probe::{OwnFacts, Viewers};
@@ -88,11 +89,7 @@ impl Host<'_> {
             runtime_containers: watch::Sender::default(),
             units: watch::Sender::default(),
             flows_to_mark: self.inputs.flows_to_mark.clone(),
-            aggregates: AggregateChannels {
-                internet: self.inputs.internet.subscribe(),
-                names: Default::default(),
-                addresses,
-            },
+            aggregates: AggregateChannels { internet: self.inputs.internet.subscribe(), addresses },
             viewers: Viewers::new(self.inputs.viewed_at.subscribe()),
             signals: SignalQueue::default(),
             checks: self.inputs.checks.subscribe(),

@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use probe::{ProbeUpdate, SourceId, Viewers, connections, names};
+use probe::{ProbeUpdate, SourceId, Viewers, connections};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -39,7 +39,7 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
         units: watch::channel(None).0,
         checks: watch::Sender::default().subscribe(),
         flows_to_mark: connections::FlowsToMark::default(),
-        aggregates: connections::AggregateChannels { internet, names: names::ReceivedNames::default(), addresses },
+        aggregates: connections::AggregateChannels { internet, addresses },
         viewers: Viewers::new(watch::channel(None).1),
     };
     let mut tasks = Tasks::new(CancellationToken::new());

@@ -11,10 +11,10 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use api::sites::CheckResults;
+use flows::CheckConnections;
 use gossip::identity::state_dir::StateDir;
 use gossip::mesh::Role;
 use probe::UpdateSender;
-use probe::connections::CheckConnections;
 use prometheus_client::registry::Registry;
 use rpc::Rpc;
 use rpc::documents::HostDocuments;

@@ -24,7 +24,7 @@ use super::harness::{Served, extra, id, peer};
 pub(crate) struct Stores {
     recording: Arc<Recording>,
     changes: Arc<ChangeStore>,
-    directory: TempDir,
+    _directory: TempDir,
 }
 
 /// A time in the recordings of the tests. They start at a full minute in 2025.
@@ -41,7 +41,7 @@ impl Stores {
         let directory = tempfile::tempdir().expect("a directory");
         let recording = Recording::new(directory.path().join(name), 1 << 24, HostId::new(own).expect("an id"));
         let changes = ChangeStore::new(directory.path().join("changes.sqlite"), 1 << 24, recording.own().clone());
-        Self { recording: Arc::new(recording), changes: Arc::new(changes), directory }
+        Self { recording: Arc::new(recording), changes: Arc::new(changes), _directory: directory }
     }
 
     pub(crate) fn history(&self) -> History {

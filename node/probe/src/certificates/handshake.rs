@@ -1,9 +1,10 @@
 //! One TLS handshake that only looks at the certificate of the server.
 
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use flows::CERTIFICATE_CLIENT;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::ring;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -16,9 +17,6 @@ use x509_parser::time::ASN1Time;
 
 /// Time limit of the connection, and of the handshake.
 const TIMEOUT: Duration = Duration::from_secs(1);
-
-/// The source of connections over loopback. So neither the logs of a server nor its figures mix them with those of real clients.
-pub(crate) const OWN_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 40, 40, 1);
 
 /// Maximum length of a DNS name (RFC 1035, section 2.3.4).
 const NAME_CHARS_MAX: usize = 253;
@@ -83,7 +81,7 @@ fn shake_hands(
 
     let socket = Socket::new(Domain::for_address(server), Type::STREAM, None)?;
     if server.is_ipv4() && server.ip().is_loopback() {
-        socket.bind(&SocketAddr::from((OWN_ADDRESS, 0)).into())?;
+        socket.bind(&SocketAddr::from((CERTIFICATE_CLIENT, 0)).into())?;
     }
     socket.connect_timeout(&server.into(), TIMEOUT)?;
     let mut stream = TcpStream::from(socket);

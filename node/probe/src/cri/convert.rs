@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
+use probe_base::SourceId;
+use probe_base::truncate::first;
 use topology::model::fact::{
     self, ContainerExit, ContainerState, ExitCause, OmittedEntries, Port, Protocol, ResourceLimits,
 };
@@ -14,12 +16,11 @@ use super::messages::{
     self, Container, ContainerStatusResponse, Image, Mount, NamespaceMode, PodSandboxMetadata, PodSandboxStatusResponse,
 };
 use super::runtime_info::{PodPort, PodPortProtocol, RuntimeInfo};
-use crate::SourceId;
 use crate::container_settings::{ReportedLimits, hashes};
-use crate::docker::convert::{MOUNTS_MAX, NAME_BYTES_MAX, PATH_BYTES_MAX, command, cut, env, image_id, labels, short};
+use crate::container_texts::{NAME_BYTES_MAX, cut, short};
+use crate::docker::convert::{MOUNTS_MAX, PATH_BYTES_MAX, command, env, image_id, labels};
 use crate::docker::event::id_of;
 use crate::docker::ports::bounded;
-use crate::limits::first;
 
 /// Annotation of Kubernetes with the ports of a container, as JSON.
 const CONTAINER_PORTS: &str = "io.kubernetes.container.ports";

@@ -7,12 +7,12 @@
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use probe_base::schedule::EarlyRoundTrigger;
 use tokio::time::{Instant, sleep};
 
 use super::POLL_INTERVAL;
 use super::client::{RuntimeClient, RuntimeError};
 use super::messages::SubscribeRequest;
-use crate::schedule::EarlyRoundTrigger;
 
 /// Events for a container that was created, started, ended or deleted. Commands that run in a container, such as health checks, do
 /// not cause these events.

@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use limits::Backoff;
+use probe_base::SourceId;
+use probe_base::schedule::{ClockReading, EarlyRoundTrigger};
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 use topology::model::fact::{self, ContainerState, Fact};
@@ -25,8 +27,7 @@ use super::messages::{
 };
 use super::{Config, POLL_INTERVAL, RESPONSE_TIMEOUT, events};
 use crate::docker::event::id_of;
-use crate::schedule::{ClockReading, EarlyRoundTrigger};
-use crate::{ContainerInit, ContainerInits, SourceId, image_names};
+use crate::{ContainerInit, ContainerInits, image_names};
 
 /// Maximum number of containers, and of pods. Kubernetes runs a few hundred on a host.
 pub(super) const CONTAINERS_MAX: usize = 5_000;

@@ -8,6 +8,7 @@ use bollard::models::{
     ContainerInspectResponse, ContainerState as InspectedState, ContainerSummary, EndpointSettings, HostConfig,
     ImageInspect, MountPoint,
 };
+use probe_base::truncate::{first, shortened};
 use secrets::{MASK, masked, masked_value};
 use topology::describe::proxy_urls::PROXY_VARIABLES;
 use topology::model::fact::{
@@ -16,12 +17,10 @@ use topology::model::fact::{
 use topology::{ImageId, Timestamp};
 
 use super::event::id_of;
-use super::{ShownVariables, ports};
+use super::ports;
 use crate::container_settings::{ReportedLimits, hash, hashes};
-use crate::limits::{first, shortened};
+use crate::container_texts::{NAME_BYTES_MAX, ShownVariables, cut, short};
 
-/// Longest name of a container, image, host or network, in bytes.
-pub(crate) const NAME_BYTES_MAX: usize = 256;
 /// Longest command line, in bytes.
 const COMMAND_BYTES_MAX: usize = 4096;
 /// Maximum number of labels, variables or tags of one container or image.
@@ -129,11 +128,6 @@ pub(super) fn image(response: &ImageInspect) -> Option<Image> {
     (image.tags, image.omitted.tags) = first(tags, ROWS_MAX);
     (image.labels, image.omitted.labels) = labels(response.config.as_ref().and_then(|config| config.labels.as_ref()));
     Some(image)
-}
-
-/// The longest prefix of `text` with at most `bytes_max` bytes that ends at a character boundary.
-pub(crate) fn cut(text: &str, bytes_max: usize) -> &str {
-    &text[..text.floor_char_boundary(bytes_max)]
 }
 
 /// An image's id without the prefix `sha256:`; `None` if it is not safe in a request's path.
@@ -321,12 +315,6 @@ pub(crate) fn env(variables: &[String], shown: ShownVariables) -> (BTreeMap<Stri
         (short(name, TEXT_BYTES_MAX), value.filter(|value| value != MASK))
     });
     within_budget(rows, |(name, value)| name.len() + value.as_ref().map_or(0, String::len))
-}
-
-/// A text without secrets, of limited length. The text is cut before secrets are masked, because masking a long text is
-/// slow. It is cut again afterwards, because a mask can be longer than the secret.
-pub(crate) fn short(text: &str, bytes_max: usize) -> String {
-    shortened(&masked(cut(text, bytes_max)), text.len() > bytes_max, bytes_max).into_owned()
 }
 
 /// The value of a variable or label without secrets, of limited length.

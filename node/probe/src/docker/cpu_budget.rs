@@ -3,10 +3,9 @@
 
 use std::time::{Duration, Instant};
 
+use probe_base::schedule::{ProbeSchedule, RoundScheduler, Watchdog, share, thread_cpu_time};
+use probe_base::{ProbeUpdate, SourceId, UpdateSender};
 use tokio::time::{MissedTickBehavior, interval};
-
-use crate::schedule::{ProbeSchedule, RoundScheduler, Watchdog, share, thread_cpu_time};
-use crate::{ProbeUpdate, SourceId, UpdateSender};
 
 /// Interval of cost reports. Each report wakes two threads, which costs too little to measure at this rate.
 const REPORT_EVERY: Duration = Duration::from_secs(5);

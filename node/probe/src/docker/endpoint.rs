@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 use std::{fmt, fs};
 
 use bollard::errors::Error;
+use probe_base::SourceId;
+use probe_base::own_container::{host_path, lasting_path, path_on_host};
 use tokio::time::timeout;
 
 use super::client::DaemonClient;
-use super::convert::cut;
 use super::user_daemons;
-use crate::SourceId;
-use crate::host::{host_path, lasting_path, path_on_host};
+use crate::container_texts::cut;
 
 /// Docker's default socket on every distribution.
 const DOCKER_SOCKET: &str = "/var/run/docker.sock";

@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use bollard::models::{PortBinding, PortMap, PortSummary};
+use probe_base::truncate::first;
 use topology::model::fact::{Port, Protocol};
-
-use crate::limits::first;
 
 /// Maximum number of ports per container. Media servers publish ranges of thousands of ports.
 const PORTS_MAX: usize = 512;

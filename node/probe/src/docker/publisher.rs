@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
+use probe_base::schedule::read_clocks;
+use probe_base::{ProbeUpdate, SourceId, UpdateSender};
 use tokio::sync::watch;
 use topology::model::fact::{SourceState, SourceStatus};
 use topology::model::metrics::{ContainerMetrics, MetricBlock};
 
 use super::registry::ContainerRegistry;
 use super::user_daemons::restricted;
-use crate::schedule::read_clocks;
-use crate::{ProbeUpdate, RuntimeContainers, SourceId, UpdateSender};
+use crate::RuntimeContainers;
 
 /// The hub has ended, because the program is ending.
 #[derive(Debug, PartialEq, Eq)]

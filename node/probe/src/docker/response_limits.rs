@@ -9,11 +9,11 @@ use std::time::Instant;
 
 use bollard::models::ContainerSummary;
 use parking_lot::Mutex;
+use probe_base::schedule::thread_cpu_time;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf, join, split};
 use tokio::time::{Sleep, sleep};
 
 use super::cpu_budget::DockerCpuBudget;
-use crate::schedule::thread_cpu_time;
 
 /// Most memory that one byte of a response can need. The worst case is a list of empty texts: `"",` has three bytes and becomes a `String`
 /// of 24 bytes. The list can reserve memory for twice as many texts.

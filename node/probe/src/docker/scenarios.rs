@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use probe_base::{ProbeUpdate, SourceId};
 use rustix::process::geteuid;
 use testwait::WAIT_MAX;
 use tokio::sync::{mpsc, watch};
@@ -18,8 +19,9 @@ use topology::{ContainerId, FactKey};
 
 use super::convert::id;
 use super::fake_daemon::{FakeDaemon, IMAGE, NO_PROCESS, REFUSAL, Refusal};
-use super::{Config, DockerProbeChannels, DockerTiming, ShownVariables, endpoint, run, run_at, spawn};
-use crate::{ContainerInit, ProbeUpdate, RuntimeContainers, SourceId};
+use super::{Config, DockerProbeChannels, DockerTiming, endpoint, run, run_at, spawn};
+use crate::container_texts::ShownVariables;
+use crate::{ContainerInit, RuntimeContainers};
 
 /// A probe under test, and what it published.
 struct Probe {

@@ -16,6 +16,7 @@ use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use limits::Backoff;
+use probe_base::schedule::thread_cpu_time;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use topology::model::fact::{Container, Image, SourceState, SourceStatus};
 use topology::{ContainerId, ImageId, Timestamp};
@@ -27,8 +28,8 @@ use super::event_feed::{EventFeed, FeedProblem, FeedUpdate};
 use super::publisher::HubClosed;
 use super::registry::{InspectOutcome, InspectRequest, InspectScope, MissingContainers};
 use super::stats::DockerStatsStreams;
-use super::{DockerProbe, LONG_TIMEOUTS, ShownVariables, convert, is_alive};
-use crate::schedule::thread_cpu_time;
+use super::{DockerProbe, LONG_TIMEOUTS, convert, is_alive};
+use crate::container_texts::ShownVariables;
 
 /// The first facts are published when all containers are inspected, but at the latest after this time. In this time, a few
 /// hundred containers can be inspected.

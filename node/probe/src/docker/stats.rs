@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 
 use bollard::models::{ContainerBlkioStatEntry, ContainerCpuStats, ContainerStatsResponse};
 use futures_util::StreamExt as _;
+use probe_base::io_counters::{BlockDevice, DiskLayers, IoCounters, IoMeter};
 use tokio::sync::mpsc;
 use tokio::task::{AbortHandle, JoinSet};
 use topology::model::metrics::{ContainerMetrics, ContainerSample};
 use topology::{ContainerId, Timestamp};
 
 use super::client::DaemonClient;
-use crate::io_counters::{BlockDevice, DiskLayers, IoCounters, IoMeter};
 
 /// Maximum number of streams. The daemon sends one sample per second over each stream.
 const STREAMS_MAX: usize = 100;

@@ -9,11 +9,10 @@ use std::fs;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::Path;
 
+use probe_base::SourceId;
+use probe_base::own_container::host_path;
 use topology::model::codec;
 use topology::model::fact::{Fact, SourceState, SourceStatus};
-
-use crate::SourceId;
-use crate::host::host_path;
 
 /// Directory with the runtime directories of all users, by their ids (pam_systemd(8)).
 const USERS: &str = "/run/user";

@@ -2,8 +2,8 @@
 
 use std::net::IpAddr;
 
-use super::host_path;
-use crate::kernel_file;
+use probe_base::kernel_file;
+use probe_base::own_container::host_path;
 
 /// Files in the format of resolv.conf(5). With a local cache, the first one has only a loopback address. Then systemd-resolved or
 /// `NetworkManager` lists the servers behind the cache.

@@ -11,12 +11,12 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::time::Duration;
 
+use connections::destroyed::NetnsIds;
+use connections::links::{LINKS_MAX, links_to};
+use connections::netlink::{DumpExtent, NetlinkError};
+use connections::netns::NetnsProcesses;
+use connections::{netns, networks};
 use topology::Netns;
-
-use crate::connections::links::{LINKS_MAX, links_to};
-use crate::connections::netlink::{DumpExtent, NetlinkError};
-use crate::connections::netns::{self, NetnsProcesses};
-use crate::host::networks;
 
 /// Index of the loopback interface in each network namespace.
 pub(super) const LOOPBACK_INDEX: u32 = 1;
@@ -59,7 +59,8 @@ impl AskerNamespaces {
             let own = own.chain([Asker::LOOPBACK]).filter_map(|asker| Some((asker, host?)));
             let others: NetnsProcesses =
                 namespaces.iter().filter(|(netns, _)| Some(**netns) != host).map(|(a, b)| (*a, b.clone())).collect();
-            let links = if others.is_empty() { Ok(Default::default()) } else { links_to(proc_root, &others) };
+            let links =
+                if others.is_empty() { Ok(Default::default()) } else { links_to_namespaces(proc_root, &others) };
             let (links, problem) = with_problem(links);
             let links = links.into_iter().map(|(index, netns)| (Asker::Interface(index), netns));
             (own.chain(links).collect(), problem)
@@ -84,6 +85,16 @@ fn with_problem<T>(links: Result<(Vec<T>, DumpExtent), NetlinkError>) -> (Vec<T>
 
 fn no_names(error: &dyn std::error::Error) -> String {
     format!("no DNS names for containers: {error}")
+}
+
+/// The interfaces of this thread's network namespace that lead to one of `namespaces`.
+fn links_to_namespaces(
+    proc_root: &Path,
+    namespaces: &NetnsProcesses,
+) -> Result<(Vec<(u32, Netns)>, DumpExtent), NetlinkError> {
+    let mut ids = NetnsIds::default();
+    ids.update(proc_root, namespaces);
+    links_to(|nsid| ids.get(nsid))
 }
 
 #[cfg(test)]

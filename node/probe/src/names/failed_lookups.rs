@@ -9,12 +9,12 @@ use std::hash::Hash;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use probe_base::signals::RECENTLY_FAILED;
 use topology::Netns;
 use topology::model::fact::{Failure, FlowOwner};
 use topology::model::signal::{Destination, Signal};
 
 use super::recent_map::RecentMap;
-use crate::signals::RECENTLY_FAILED;
 
 /// Maximum number of clients in a batch.
 const CLIENTS_MAX: usize = 2048;

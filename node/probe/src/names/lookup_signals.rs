@@ -8,18 +8,18 @@ use std::net::SocketAddrV4;
 use std::os::fd::OwnedFd;
 use std::time::{Duration, Instant};
 
+use connections::netns;
+use connections::netns::{NetnsProcesses, NetnsScan};
 use hickory_resolver::proto::rr::RecordType;
 use rustix::net::{
     AddressFamily, RecvFlags, SocketFlags, SocketType, bind, connect, ipproto, recv, socket_with, sockopt,
 };
 use topology::{Netns, ProcessId};
 
-use super::Config;
 use super::askers::{Asker, AskerNamespaces};
 use super::dns_message::{DNS_PORT, DnsMessage, EMBEDDED_RESOLVER};
 use super::failed_lookups::{Batch, FailedLookups, Outcomes, SearchList, stems};
-use super::search_list;
-use crate::connections::netns::{self, NetnsProcesses, NetnsScan};
+use super::{Config, search_list};
 
 /// Minimum duration of a batch. So every second regular round ends one.
 const BATCH_TIME: Duration = Duration::from_millis(1500);

@@ -4,10 +4,11 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
+use connections::netns;
+use connections::netns::run_in_host_netns;
 use nix::libc;
 use rustix::io::Errno;
 
-use crate::connections::netns::{self, run_in_host_netns};
 use crate::packet_socket::PacketSocket;
 use crate::packet_socket::steps::{
     LOOPBACK, PACKET_OUTGOING, TCP, ancillary, any_bit, byte, byte_after, equal, fixed_header_length, half, half_after,
@@ -119,7 +120,7 @@ mod tests {
         use std::net::{TcpListener, TcpStream, UdpSocket};
 
         use super::*;
-        use crate::new_netns::with_new_netns;
+        use testnetns::with_new_netns;
 
         /// The last byte of each waiting packet, without the samples.
         fn marks(packets: &PacketSocket) -> Vec<u8> {

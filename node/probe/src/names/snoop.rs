@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use hickory_resolver::proto::rr::RecordType;
 use limits::Backoff;
+use probe_base::schedule::thread_cpu_time;
 use tokio::io::unix::AsyncFd;
 use tokio::time::sleep;
 
@@ -18,7 +19,6 @@ use super::packet_budget::PacketBudget;
 use super::packet_socket::{self, CAPTURE_MAX, PACKETS_PER_SAMPLE, PacketSocketError, SAMPLE_BYTES};
 use super::worker_state::NameWorkerState;
 use crate::packet_socket::{PacketSighting, PacketSocket};
-use crate::schedule::thread_cpu_time;
 
 /// Share of one CPU for reading. It is enough for about 2,000 answers per second, each with its question. A limit in bytes
 /// would not work, because a few bytes can take long to parse.
@@ -256,7 +256,7 @@ mod tests {
 
     mod needs_root {
         use super::*;
-        use crate::new_netns::enter_new_netns;
+        use testnetns::enter_new_netns;
 
         #[test]
         fn the_number_of_other_packets_is_estimated() {

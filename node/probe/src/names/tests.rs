@@ -1,5 +1,4 @@
 use super::*;
-use crate::schedule::read_clocks;
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -8,6 +7,7 @@ use topology::Netns;
 use topology::model::fact::RemoteName;
 
 use askers::Asker;
+use probe_base::schedule::read_clocks;
 
 /// A probe, and the state that its worker would fill.
 fn probe() -> (NamesProbe, Arc<NameWorkerState>) {

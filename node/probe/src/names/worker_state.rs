@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use probe_base::schedule::thread_cpu_time;
 use tokio::sync::Notify;
 use topology::Netns;
 
@@ -14,7 +15,6 @@ use super::cache::DnsAnswerCache;
 use super::failed_lookups::Batch;
 use super::lookup_signals::DnsNamespace;
 use super::reverse_lookup::ReverseLookups;
-use crate::schedule::thread_cpu_time;
 
 /// Time for which the status reports dropped answers and names, and a pause.
 const DROPS_SHOWN: Duration = Duration::from_secs(60);

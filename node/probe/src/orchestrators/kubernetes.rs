@@ -22,6 +22,7 @@ use std::time::{Duration, Instant};
 
 use kube::Client;
 use limits::Backoff;
+use probe_base::SourceId;
 use topology::model::fact::{SourceState, SourceStatus};
 use topology::model::graph::HostGraph;
 use topology::model::workload::is_sandbox;
@@ -30,7 +31,6 @@ use topology::{ClusterId, Timestamp};
 pub use connection::{Connection, ControlError};
 
 use super::{Orchestrator, Report};
-use crate::SourceId;
 use watch::{Resource, ResourceState, Watch};
 use watcher::Watcher;
 

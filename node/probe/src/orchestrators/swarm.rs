@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use probe_base::SourceId;
 use serde_json::Value;
 use topology::model::fact::{Object, ObjectKind, SourceState, SourceStatus, TroubleKind};
 use topology::model::graph::HostGraph;
@@ -10,7 +11,6 @@ use topology::model::workload::labels::SWARM_STACK;
 use topology::{ClusterId, Timestamp};
 
 use super::{OBJECTS_MAX, Orchestrator, Report, items, number, text, trouble};
-use crate::SourceId;
 use crate::docker::{self, DockerEndpoint};
 
 /// Interval at which a watcher reads the services.

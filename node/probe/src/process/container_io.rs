@@ -7,13 +7,13 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use probe_base::io_counters::{IoCounters, IoMeter};
 use topology::model::fact::Process;
 use topology::model::metrics::IoRates;
 use topology::{ContainerId, Netns};
 
 use super::procfs::Procfs;
 use super::scanned_process::ScannedProcess;
-use crate::io_counters::{IoCounters, IoMeter};
 use crate::{ContainerInit, RuntimeContainers};
 
 /// The counters are read in one of this many measurements of a container. That is every 4 s with a viewer, and every 20 s without.

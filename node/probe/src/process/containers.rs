@@ -4,17 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use probe_base::cgroup;
+use probe_base::cgroup::{
+    CgroupCreator, CgroupDirs, CgroupMembership, CgroupMemory, CgroupMounts, CgroupPaths, CgroupUsageReader,
+    PlainContainer,
+};
+use probe_base::io_counters::DiskLayers;
 use topology::model::fact::Container;
 use topology::model::metrics::{ContainerMetrics, ContainerSample};
 use topology::{ContainerId, ProcessId, Timestamp};
 
 use super::container_io::{ContainerIo, ProcessIoFiles};
 use super::rate;
-use crate::cgroup::{
-    self, CgroupCreator, CgroupDirs, CgroupMembership, CgroupMemory, CgroupMounts, CgroupPaths, CgroupUsageReader,
-    PlainContainer,
-};
-use crate::io_counters::DiskLayers;
 
 /// Maximum number of containers. A host runs at most a few hundred. Processes of further containers are shown without a
 /// container, and the status says so.

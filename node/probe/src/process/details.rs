@@ -4,7 +4,7 @@
 use super::containers::CgroupContainers;
 use super::display_name;
 use super::procfs::{Procfs, ProcfsReadError};
-use crate::cgroup::{CgroupMembership, PlainContainer};
+use probe_base::cgroup::{CgroupMembership, PlainContainer};
 use topology::Netns;
 
 /// Maximum number of bytes read of each file.

@@ -2,10 +2,9 @@
 
 use std::borrow::Cow;
 
+use probe_base::truncate::shortened;
 use secrets::masked;
 use topology::model::fact::Process;
-
-use crate::limits::shortened;
 
 const NAME_BYTES_MAX: usize = Process::NAME_BYTES_MAX;
 

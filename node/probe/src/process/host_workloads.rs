@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use connections::{NetworkRole, NetworkRoles};
+use probe_base::cgroup::plain_id;
 use topology::model::fact::{Container, ContainerState};
 use topology::model::workload::programs::{
     PROGRAM, SYSTEMD, is_application_server, is_infrastructure, is_infrastructure_unit, is_shell, program_name,
@@ -15,8 +17,6 @@ use topology::model::workload::programs::{
 use topology::{ContainerId, ProcessId, Timestamp};
 
 use super::scanned_process::ScannedProcess;
-use crate::cgroup::plain_id;
-use crate::connections::{NetworkRole, NetworkRoles};
 use crate::systemd::{UnitState, Units};
 
 /// Maximum number of applications.

@@ -5,11 +5,12 @@ use std::mem::MaybeUninit;
 use std::path::Path;
 use std::time::Duration;
 
+use probe_base::process::cpu_clock;
+use probe_base::process::cpu_clock::CpuClockReading;
 use rustix::fd::OwnedFd;
 use rustix::fs::{AtFlags, CWD, Mode, OFlags, RawDir, fstatfs, openat, readlinkat, readlinkat_raw, statat};
 use rustix::io::Errno;
 
-use super::cpu_clock::{self, CpuClockReading};
 use super::open_stats::OpenStats;
 
 /// `PROC_SUPER_MAGIC` of the kernel's `magic.h`.

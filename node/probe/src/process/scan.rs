@@ -6,6 +6,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use flows::ProcessTable;
+use probe_base::SourceId;
+use probe_base::cgroup::{CgroupCreator, CgroupMembership, UnmeasuredContainers};
+use probe_base::process::ProcessStat;
+use probe_base::process::cpu_clock::CpuClockReading;
+use probe_base::process::{SHORT_PROCESS, host_netns, living_thread};
+use probe_base::schedule::ClockReading;
 use topology::model::fact::{Fact, SourceState, SourceStatus};
 use topology::model::metrics::{ContainerMetrics, ContainerSample, ProcessMetrics};
 use topology::{ContainerId, FactKey, Netns, ProcessId, Timestamp};
@@ -13,17 +20,13 @@ use topology::{ContainerId, FactKey, Netns, ProcessId, Timestamp};
 use super::container_io::ProcessIoFiles;
 use super::containers::{CgroupContainers, HostCapacity};
 use super::coverage::ProcessScanCoverage;
-use super::cpu_clock::CpuClockReading;
 use super::host_workloads::{HostWorkloads, WorkloadHints};
 use super::procfs::Procfs;
 use super::scanned_process::ScannedProcess;
-use super::stat::ProcessStat;
 use super::users::UserNames;
-use super::{PROCESS_SCAN_INTERVAL, PROCESSES_MAX, SHORT_PROCESS, living_thread, rate};
-use crate::cgroup::{CgroupCreator, CgroupMembership, UnmeasuredContainers};
-use crate::host::{HostResources, host_netns};
-use crate::schedule::ClockReading;
-use crate::{ContainerInit, ProcessTable, RuntimeContainers, SourceId};
+use super::{PROCESS_SCAN_INTERVAL, PROCESSES_MAX, rate};
+use crate::host::HostResources;
+use crate::{ContainerInit, RuntimeContainers};
 
 /// Number of regular scans after which the details of a process are read again. 30 scans take one minute.
 const DETAIL_SCANS: u32 = 30;

@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
+use flows::ProcessRow;
+use probe_base::cgroup::{CgroupCreator, CgroupMembership, PlainContainer};
+use probe_base::process::ProcessStat;
+use probe_base::process::cpu_clock::CpuClockReading;
 use topology::model::fact::Process;
 use topology::{ContainerId, ProcessId};
 
 use super::containers::CgroupContainers;
-use super::cpu_clock::CpuClockReading;
 use super::details::ProcessDetails;
 use super::display_name;
 use super::host_workloads::HostWorkloads;
 use super::procfs::Procfs;
-use super::stat::ProcessStat;
-use crate::ProcessRow;
-use crate::cgroup::{CgroupCreator, CgroupMembership, PlainContainer};
 
 /// After a process has started or called exec, this number of regular scans read its details again. A process that was just
 /// forked still has the arguments of its parent. A daemon may replace its arguments with a title shortly after its start.

@@ -2,13 +2,13 @@
 
 use std::collections::{HashMap, HashSet};
 
+use connections::ebpf::{RequestKey, RequestRow};
 use topology::Netns;
 use topology::model::fact::Direction;
 use topology::model::graph::HostGraph;
 
 use super::owners::CgroupOf;
 use super::tally::WAITING_ROUNDS;
-use crate::connections::ebpf::{RequestKey, RequestRow};
 
 /// Keeps rows until the facts have a process of their cgroup. The rows of the kernel limit their number.
 #[derive(Debug, Default)]

@@ -3,13 +3,12 @@
 use std::collections::HashMap;
 use std::net::IpAddr;
 
+use connections::ebpf::RequestKey;
 use topology::cluster::aggregates::is_aggregate;
 use topology::model::address::is_private;
 use topology::model::fact::{Direction, Flow, FlowKey, FlowOwner, Process, Protocol};
 use topology::model::graph::HostGraph;
 use topology::{ContainerId, Netns, ProcessId};
-
-use crate::connections::ebpf::RequestKey;
 
 /// One end of connections. `None` stands for aggregates, and for flows whose sockets can have a translated remote address.
 type End = (Netns, Protocol, Direction, Option<IpAddr>, u16);

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
+use connections::ebpf::{RequestKey, RequestRow};
+use probe_base::RequestReport;
 use topology::model::fact::{Direction, Process};
 use topology::model::graph::HostGraph;
 use topology::model::metrics::{RequestCounts, RequestProtocol, RequestSample};
 use topology::model::signal::Signal;
 
-use super::RequestReport;
 use super::owners::{CgroupOf, Owners};
-use crate::connections::ebpf::{RequestKey, RequestRow};
 
 /// Number of rounds that count as recent.
 const RECENT_ROUNDS: usize = 8;

@@ -6,6 +6,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use probe_base::kernel_file;
 use topology::Timestamp;
 use topology::model::fact::{ChangeAction, Container};
 use topology::model::graph::HostGraph;
@@ -15,7 +16,6 @@ use topology::model::workload::{Workload, is_sandbox, labels};
 use super::listing::{self, ENTRIES_MAX, Files, Listing, ListingError, Place, Reader};
 use crate::blocking_calls::BlockingCalls;
 use crate::container_settings::hash;
-use crate::kernel_file;
 
 /// A larger file holds data.
 const FILE_BYTES_MAX: u64 = 1 << 20;

@@ -9,14 +9,13 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::{Select, select};
+use probe_base::own_container::host_path;
 use serde::Serialize;
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 use zbus::connection::Builder;
 use zbus::names::{MemberName, UniqueName};
 use zbus::{Connection, DynamicType, Message, MessageStream, OwnedObjectPath, OwnedVariant};
-
-use crate::host::host_path;
 
 const SOCKET: &str = "/run/dbus/system_bus_socket";
 

@@ -3,8 +3,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use probe::host::{Config, HostProbe};
-use probe::schedule::{ClockReading, RoundReport, read_clocks};
 use probe::{ProbeUpdate, SourceId};
+use probe_base::schedule::{ClockReading, RoundReport, read_clocks};
 use topology::model::fact::{Fact, Host, SourceState};
 use topology::model::metrics::{HostMetrics, MetricBlock};
 use topology::{FactKey, Netns, Timestamp};
@@ -112,7 +112,7 @@ fn the_values_of_this_machine_are_plausible() {
 
 mod needs_root {
     use super::*;
-    use crate::new_netns::with_new_netns;
+    use testnetns::with_new_netns;
 
     /// A `/proc` with `init` as its first process and this process as `self`.
     fn proc_of(init: u32) -> tempfile::TempDir {

@@ -1,10 +1,9 @@
 //! Tests of the probes, on recorded trees and on this machine.
 
-mod classifier;
 mod host;
 mod names;
-mod needs_root;
-#[path = "../../src/new_netns.rs"]
-mod new_netns;
 mod process;
+#[path = "../../connections/tests/it/needs_root/conntrack/world.rs"]
+#[expect(dead_code, reason = "the tests of conntrack use the rest")]
+mod test_network;
 mod tree;

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use connections::netns;
 use hickory_resolver::proto::op::{Message, OpCode, Query, ResponseCode};
 use hickory_resolver::proto::rr::rdata::{A, PTR};
 use hickory_resolver::proto::rr::{Name, RData, Record, RecordType};
-use probe::connections::netns;
 use probe::names::{self, Config, DnsResolver, RemoteAddresses};
 use probe::{self, ProbeUpdate};
 use testwait::WAIT_MAX;
@@ -129,8 +129,8 @@ mod needs_root {
     use rustix::thread::gettid;
 
     use super::*;
-    use crate::needs_root::conntrack::world::{TestNetwork, nft};
-    use crate::new_netns::enter_new_netns;
+    use crate::test_network::{TestNetwork, nft};
+    use testnetns::enter_new_netns;
 
     /// An address that only forged answers contain.
     const FORGED: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 66);

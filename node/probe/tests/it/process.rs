@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use probe::process::{self, COMMAND_LINE_BYTES_MAX, Config, ProcessProbeChannels, ProcessScanResult, ProcessScanner};
-use probe::schedule::{ClockReading, EarlyRoundTrigger, read_clocks};
 use probe::{ContainerInit, ContainerInits, ProbeUpdate, RuntimeContainers, SourceId, Viewers};
+use probe_base::schedule::{ClockReading, EarlyRoundTrigger, read_clocks};
 use testwait::WAIT_MAX;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;

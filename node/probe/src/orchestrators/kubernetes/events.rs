@@ -13,7 +13,7 @@ use topology::model::fact::{Object, ObjectKind, WarningEvent};
 use topology::model::workload::{cron_job_of, workload_of_pod};
 use topology::{ClusterId, Timestamp};
 
-use crate::docker::convert::cut;
+use crate::container_texts::cut;
 use crate::orchestrators::{text, time};
 
 /// Maximum number of workloads with events. Then the one with the oldest events makes room.

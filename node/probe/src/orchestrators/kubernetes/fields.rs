@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use topology::model::fact::FieldChange;
 
 use crate::container_settings::hash;
-use crate::docker::convert::cut;
+use crate::container_texts::cut;
 use crate::orchestrators::text;
 
 /// Maximum length of a path and of a value, in bytes.

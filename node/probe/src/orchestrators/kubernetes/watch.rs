@@ -14,6 +14,7 @@ use kube::api::{ListParams, WatchEvent, WatchParams};
 use kube::core::Request;
 use limits::Backoff;
 use parking_lot::Mutex;
+use probe_base::schedule::read_clocks;
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
@@ -27,7 +28,6 @@ use super::events::Events;
 use super::past::StartTimes;
 use super::{RETRY_MAX, pods};
 use crate::orchestrators::{OBJECTS_MAX, items, text};
-use crate::schedule::read_clocks;
 
 /// Number of objects in one page of a list. The whole JSON of a page is in memory at once.
 const PAGE_OBJECTS: u32 = 100;
