@@ -2,7 +2,6 @@
 
 pub mod key_conflict;
 pub mod secret;
-pub mod state_dir;
 
 use std::fs::{File, TryLockError};
 use std::path::PathBuf;
@@ -11,8 +10,8 @@ use libp2p_identity::Keypair;
 use sha2::{Digest as _, Sha256};
 use tracing::warn;
 
-use crate::identity::state_dir::{StateDir, StateDirError, StoredFile};
 use crate::{Epoch, OriginId, PeerId};
+use state_dir::{StateDir, StateDirError, StoredFile};
 
 /// The ed25519 key pair in libp2p's protobuf encoding. Mode 0600.
 const KEY_FILE: &str = "identity.key";

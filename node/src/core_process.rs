@@ -21,6 +21,7 @@ use std::time::{Duration, Instant};
 use api::printable::{REASON_COLUMNS_MAX, fitted};
 use futures_util::future::OptionFuture;
 use gossip::{Epoch, Identity, IdentityError, PeerId};
+use host_controls::HostControls;
 use limits::Backoff;
 use tokio::net::unix::ReadHalf;
 use tokio::net::{TcpListener, UnixStream};
@@ -29,7 +30,6 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use topology::HostId;
 use tracing::{info, warn};
-use ui::control::HostControls;
 
 use crate::channel::{self, QUEUE_MAX, Reader, Started, TO_CORE_BYTES_MAX, ToCore, ToFront};
 use crate::front::{FrontConfig, FrontIdentity, Setup};

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use api::sites::{CheckHistory, CheckResults, CheckedPeriod};
 use diagnosis::{Moment, Silences, Tracker, diagnose};
-use gossip::identity::state_dir::StateDir;
 use serde::{Deserialize, Serialize};
+use state_dir::StateDir;
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 use topology::cluster::HostEntry;

@@ -18,10 +18,10 @@ use std::os::unix::net::UnixStream;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use gossip::identity::state_dir::StateDir;
 use probe::connections::{MeshProcess, own_pid};
 use sandbox::descriptors;
 use serde::{Deserialize, Serialize};
+use state_dir::StateDir;
 use tokio::net::unix::OwnedReadHalf;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{mpsc, watch};

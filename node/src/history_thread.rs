@@ -3,12 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::thread;
 use std::time::Duration;
-use std::{fs, io};
+use std::{fs, io, thread};
 
 use api::sites::CheckResults;
-use gossip::identity::state_dir::{StateDir, StateDirError};
 use history::COMMIT_INTERVAL;
 use history::changes::ChangeStore;
 use history::database::BYTES_MIN;
@@ -16,6 +14,7 @@ use history::recording::Recording;
 use history::trends::Trends;
 use probe::schedule::read_clocks;
 use serde::{Deserialize, Serialize};
+use state_dir::{StateDir, StateDirError};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use tokio_util::sync::CancellationToken;

@@ -41,7 +41,7 @@ pub use control_config::{ControlConfig, PemCertificate};
 pub use core_process::{CONTROL_SOCKET, ControlSetupError, Supervision, run};
 pub use demo::DemoConfig;
 pub use front::{Front, NO_LANDLOCK};
-pub use gossip::identity::{secret, state_dir};
+pub use gossip::identity::secret;
 pub use gossip_net::{discovery, service};
 pub use history_thread::HistoryConfig;
 pub use limits::Strangers;
@@ -50,6 +50,7 @@ pub use network::MeshConfig;
 pub use probe;
 pub use probes::ProbeConfig;
 pub use sandbox;
+pub use state_dir;
 pub use topology::demo::CONTAINERS_MAX as DEMO_CONTAINERS_MAX;
 pub use topology::model::redaction::Redaction;
 pub use ui::{
@@ -60,10 +61,10 @@ use std::io;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use gossip::identity::state_dir::StateDir;
 use gossip::{IdentityError, ReplicaLimits};
 use gossip_net::service::UplinkStartError;
 use gossip_net::swarm::SwarmStartError;
+use state_dir::StateDir;
 use topology::HostId;
 
 /// Maximum time for the whole shutdown. A probe may have to finish its round, and browsers may close connections slowly.

@@ -9,7 +9,6 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use gossip::PeerId;
 use gossip::identity::secret::{ClusterSecret, OperatorKey};
-use gossip::identity::state_dir::StateDir;
 use gossip::mesh::Role;
 use gossip::wire::signing::ClusterId;
 use gossip_net::discovery::PeerHost;
@@ -17,6 +16,7 @@ use gossip_net::service::{self, Keypair, Proxy, ServiceToken, StreamOpener, Upli
 use gossip_net::swarm::{self, RequestOpener, SwarmHandle};
 use rpc::streams::{IncomingStream, PeerStreams};
 use serde::{Deserialize, Serialize};
+use state_dir::StateDir;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;

@@ -9,11 +9,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use gossip::identity::state_dir::StateDir;
 use probe::orchestrators::{Orchestrator, Report};
 use probe::schedule::{Watchdog, read_clocks};
 use probe::signals::SignalQueue;
 use probe::{ProbeUpdate, UpdateSender};
+use state_dir::StateDir;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use topology::model::fact::{CompleteSet, Fact, Member, SourceStatus, WatchOffer};

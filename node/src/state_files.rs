@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip::identity::state_dir::StateDir;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use state_dir::StateDir;
 use tokio::sync::{mpsc, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;

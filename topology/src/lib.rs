@@ -75,6 +75,7 @@ pub mod demo;
 pub mod describe;
 pub mod export;
 pub mod model;
+pub mod problem;
 pub mod search;
 mod timing;
 pub mod view;

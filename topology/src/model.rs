@@ -17,5 +17,6 @@ pub mod services;
 pub mod shared_map;
 pub mod signal;
 pub mod text;
+pub mod trend;
 pub mod units;
 pub mod workload;

@@ -48,6 +48,7 @@ use axum::http::request::Parts;
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use data_encoding::HEXLOWER;
+use host_controls::HostAccess;
 use jiff::Timestamp;
 use topology::HostId;
 use utoipa::openapi::SecurityRequirement;
@@ -56,7 +57,6 @@ use utoipa_axum::router::OpenApiRouter;
 pub(crate) use access_error::AccessError;
 
 use crate::auth::audit::AuditLog;
-use crate::control::HostAccess;
 use crate::http::client::Client;
 use crate::http::error::ApiError;
 use crate::http::other_process::OtherProcess;

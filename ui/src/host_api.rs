@@ -28,6 +28,7 @@ use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use futures_util::{FutureExt as _, stream};
+use host_controls::{ContainerChange, ControlError, HostAccess, HostControls, Signal, is_host_workload};
 use rpc::Rpc;
 use serde_json::Value;
 use tokio::time::timeout;
@@ -39,7 +40,6 @@ use signals::parse_signal;
 
 use crate::auth::audit::AuditedAction;
 use crate::auth::{Auth, Caller};
-use crate::control::{ContainerChange, ControlError, HostAccess, HostControls, Signal, is_host_workload};
 use crate::http::error::{ApiError, RequestError, bad_parameter, quoted};
 use crate::http::fair_limit::FairLimit;
 use crate::http::fair_queue::FairQueue;

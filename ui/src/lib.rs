@@ -40,12 +40,12 @@
 
 mod app;
 mod auth;
-pub mod control;
 mod host_api;
 pub mod hosted;
 mod http;
 mod map;
 mod mcp;
+mod no_controls;
 mod page;
 mod past;
 mod peer_api;
@@ -75,10 +75,10 @@ pub use auth::identity_provider::{Fetch, IdentityProvider};
 pub use auth::known_tokens::KnownTokens;
 pub use auth::revoked::{RevokedToken, RevokedTokens};
 pub use auth::single_sign_on::SingleSignOn;
-pub use control::no_controls::NoControls;
 pub use http::certificate::{CertificateError, Tls, VALID_DAYS as CERTIFICATE_DAYS};
 pub use http::other_process::ProcessLink;
 pub use map::problem_log::ProblemLog;
+pub use no_controls::NoControls;
 pub use openidconnect::{ClientId, IssuerUrl, RedirectUrl};
 pub use page::embedding::{EmbedOrigin, EmbedOriginError};
 pub use page::has_page;

@@ -23,7 +23,6 @@
 //! and one timer that fires only after silence.
 
 // The configuration of a host.
-mod token;
 
 // One connection, from the bottom up.
 mod socket;
@@ -45,12 +44,12 @@ mod tests;
 pub use libp2p_identity::Keypair;
 pub use outbound::{Proxy, ServiceUrl};
 
-pub use handshake::{Authenticated, HandshakeError, UplinkRole, authenticate};
+pub use handshake::{Authenticated, HandshakeError, authenticate};
 pub use opener::{OpenError, StreamOpener};
+pub use service_token::{InvalidId, ServiceToken, ServiceTokenError, TenantId, TokenId, TokenSecret, UplinkRole};
 pub use socket::websocket_accept;
 pub use stream::{IncomingStream, ServiceStream, secure_incoming, secure_outgoing};
 pub use tenant::{TenantAcceptor, TenantNetwork, TenantNetworkConfig, start_tenant};
-pub use token::{InvalidId, ServiceToken, ServiceTokenError, TenantId, TokenId, TokenSecret};
 pub use uplink::{Uplink, UplinkConfig, UplinkStartError, UplinkStatus, check_uplink, start_uplink};
 
 /// The service sets this header if it refuses an HTTP request for a connection. The body is then plain text for people. A

@@ -4,6 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use certificates::AnyCertificate;
 use http_body_util::{BodyExt as _, Empty};
 use hyper::Request;
 use hyper::body::{Bytes, Incoming};
@@ -11,7 +12,6 @@ use hyper::header::{ACCEPT, ACCEPT_ENCODING, CONNECTION, HOST, LOCATION, USER_AG
 use outbound::dns::{self, NameServer};
 use outbound::tcp::{self, TcpError};
 use outbound::{AGENT, Proxy, ServiceUrl, TlsClient, TlsError, TlsVerifier, Transport};
-use probe::certificates::{self, AnyCertificate};
 use shared_settings::{GivenCheck, is_loopback, is_metadata};
 use tokio::time::{Instant, timeout};
 use topology::model::fact::{Certificate, CheckFailure};

@@ -13,6 +13,10 @@ mod tasks;
 use std::io;
 use std::time::Duration;
 
+use host_controls::{
+    ContainerChange, ContainerPhase, ContainerState, ControlError, ControlFuture, Environment, HostAccess, LogOptions,
+    OutputStream, Terminal, TerminalSize,
+};
 use probe::SourceId;
 use probe::cri::messages::{
     ContainerState as State, ContainerStatus, ContainerStatusRequest, PodSandboxStatusRequest, StopContainerRequest,
@@ -21,10 +25,6 @@ use probe::cri::{Config, RESPONSE_TIMEOUT, RuntimeClient, RuntimeError, RuntimeI
 use secrets::masked;
 use serde_json::{Value, json};
 use topology::ContainerId;
-use ui::control::{
-    ContainerChange, ContainerPhase, ContainerState, ControlError, ControlFuture, Environment, HostAccess, LogOptions,
-    OutputStream, Terminal, TerminalSize,
-};
 
 use self::logs::ContainerEnd;
 use super::host_reach::HostReach;

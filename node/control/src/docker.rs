@@ -18,15 +18,15 @@ mod terminal;
 
 use std::time::Duration;
 
+use host_controls::{
+    ContainerChange, ContainerState, ControlError, ControlFuture, Environment, HostAccess, LogOptions, OutputStream,
+    Signal, Terminal, TerminalSize,
+};
 use hyper::Method;
 use probe::SourceId;
 use probe::docker::{Config, ShownVariables};
 use serde_json::Value;
 use topology::ContainerId;
-use ui::control::{
-    ContainerChange, ContainerState, ControlError, ControlFuture, Environment, HostAccess, LogOptions, OutputStream,
-    Signal, Terminal, TerminalSize,
-};
 
 use self::client::{DockerClient, DockerRequest};
 use self::container::InspectedContainer;

@@ -10,10 +10,10 @@ use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use host_controls::{ControlError, HostAccess};
 use probe::cri::{CONTAINERD_SOCKETS, CRI_O_SOCKET};
 use procfs::process::Process;
 use rustix::thread::CapabilitySet;
-use ui::control::{ControlError, HostAccess};
 
 use self::mounts::{Location, MountTable};
 use super::sessions::TerminalSessions;

@@ -8,11 +8,11 @@ use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 
 use futures_util::TryStreamExt as _;
+use host_controls::{ControlError, ControlFuture, Output, OutputChannel, Terminal, TerminalSession, TerminalSize};
 use rustix::process::{chdir, geteuid, ioctl_tiocsctty, setsid};
 use rustix::thread::move_into_link_name_space;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio_util::io::ReaderStream;
-use ui::control::{ControlError, ControlFuture, Output, OutputChannel, Terminal, TerminalSession, TerminalSize};
 
 use super::processes::SessionStart;
 use super::pty::PtyController;
@@ -196,11 +196,11 @@ mod tests {
     use std::sync::Arc;
 
     use futures_util::StreamExt as _;
-    use gossip::identity::state_dir::StateDir;
+    use host_controls::OutputStream;
+    use state_dir::StateDir;
     use testwait::WAIT_MAX;
     use tokio::io::AsyncWriteExt as _;
     use tokio::time::timeout;
-    use ui::control::OutputStream;
 
     use super::*;
     use crate::processes::HostProcesses;

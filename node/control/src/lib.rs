@@ -28,20 +28,20 @@ use std::sync::Arc;
 use diagnosis::Quote;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use gossip::identity::state_dir::StateDir;
-use logs::QuotedMessage;
-use probe::orchestrators::kubernetes;
-use probe::{RuntimeContainers, SourceId};
-use tokio::sync::watch;
-use topology::{ContainerId, ProcessId};
-use ui::control::{
+use host_controls::{
     ContainerChange, ContainerState, ControlError, ControlFuture, Environment, HostAccess, HostControls, LogOptions,
     ObjectChange, OutputStream, ProcessState, Signal, Terminal, TerminalRequest, TerminalTarget,
 };
+use logs::QuotedMessage;
+use probe::orchestrators::kubernetes;
+use probe::{RuntimeContainers, SourceId};
+use state_dir::StateDir;
+use tokio::sync::watch;
+use topology::{ContainerId, ProcessId};
 
 pub use self::docker::frames::{OutputDecoder, OutputPiece};
 pub use self::units::UnitControls;
-pub use ui::control::OutputChannel;
+pub use host_controls::OutputChannel;
 
 use self::cri::Cri;
 use self::docker::Docker;

@@ -3,10 +3,10 @@
 use std::iter::zip;
 use std::mem::take;
 
+use host_controls::{ControlError, Environment};
 use probe::docker::ShownVariables;
 use secrets::{MASK, masked, masked_value};
 use serde_json::Value;
-use ui::control::{ControlError, Environment};
 
 /// Pairs of fields that form one command line. Which argument is a password depends on the program, so the program and
 /// its arguments are checked together.

@@ -9,6 +9,7 @@ use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use host_controls::{ControlError, HostAccess, ProcessState, Signal};
 use probe::cgroup::{self, CgroupCreator, CgroupMembership};
 use probe::process::living_thread;
 use procfs::process::{Process as ProcfsProcess, all_processes_with_root};
@@ -20,7 +21,6 @@ use serde::{Deserialize, Serialize};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use topology::{ContainerId, ProcessId};
-use ui::control::{ControlError, HostAccess, ProcessState, Signal};
 
 use super::host_reach::{HostReach, capabilities_of};
 
@@ -184,7 +184,7 @@ impl HostProcesses {
         Some(HostProcess { pidfd, start: stat.starttime, session: u32::try_from(stat.session).ok()?, container })
     }
 
-    /// Sends a signal to a process, see [`ui::control::HostControls::signal`].
+    /// Sends a signal to a process, see [`host_controls::HostControls::signal`].
     pub(super) fn signal(&self, id: ProcessId, signal: Signal, host_access: HostAccess) -> Result<(), ControlError> {
         let ProcessId { pid, start } = id;
         let Signal(number) = signal;
@@ -206,7 +206,7 @@ impl HostProcesses {
         })
     }
 
-    /// A running process, see [`ui::control::HostControls::process`]. The caller sets `controls_host`.
+    /// A running process, see [`host_controls::HostControls::process`]. The caller sets `controls_host`.
     pub(super) fn state(&self, pid: u32) -> Result<ProcessState, ControlError> {
         let process = self.open(pid)?;
         Ok(ProcessState {

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use topology::ContainerId;
-use ui::control::{
+use host_controls::{
     ContainerChange, ContainerState, ControlFuture, Environment, ExecOptions, HostAccess, LogOptions, OutputStream,
     Terminal, TerminalSize,
 };
+use topology::ContainerId;
 
 use super::processes::SESSION_VARIABLE;
 
-/// A program that runs containers, such as Docker. Its methods do the same as the methods of [`ui::control::HostControls`] with
+/// A program that runs containers, such as Docker. Its methods do the same as the methods of [`host_controls::HostControls`] with
 /// the same names.
 pub(super) trait ContainerRuntime: Send + Sync {
     /// The current state of a container.

@@ -9,14 +9,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip::identity::state_dir::StateDir;
+use host_controls::{ControlError, SESSIONS_MAX};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use state_dir::StateDir;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use ui::control::{ControlError, SESSIONS_MAX};
 
 use super::processes::{HostProcesses, ProcessSession, SessionStart};
 

@@ -9,16 +9,16 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use host_controls::{
+    ContainerChange, ContainerPhase, ContainerState, ControlError, ControlFuture, Environment, HostAccess, LogOptions,
+    OutputStream, Terminal, TerminalSize,
+};
 use probe::systemd::{BusError, Job, Systemd, UnitState, Units};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use topology::ContainerId;
 use topology::model::fact::{self, Container};
 use topology::model::workload::programs::{PROGRAM, is_infrastructure_unit};
-use ui::control::{
-    ContainerChange, ContainerPhase, ContainerState, ControlError, ControlFuture, Environment, HostAccess, LogOptions,
-    OutputStream, Terminal, TerminalSize,
-};
 
 use super::runtime::{ContainerRuntime, ExecRequest};
 

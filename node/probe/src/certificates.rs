@@ -26,8 +26,6 @@ use topology::model::graph::HostGraph;
 use topology::model::signal::Signal;
 use topology::{Cluster, Netns, Timestamp};
 
-pub use handshake::{AnyCertificate, parse};
-
 const SCHEDULE: ProbeSchedule =
     ProbeSchedule { name: SourceId::Certificates, other_sources: &[], base: Duration::from_secs(5), budget: 1.0 };
 

@@ -4,15 +4,15 @@ use std::io;
 use std::sync::Arc;
 
 use access::{Issuer, TokenKey, TokenVerifier};
-use gossip::identity::state_dir::{StateDir, StateDirError};
 use gossip_net::service::Keypair;
+use host_controls::HostControls;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
+use state_dir::{StateDir, StateDirError};
 use tokio::net::UnixListener;
 use tokio_util::sync::CancellationToken;
 use topology::HostId;
 use tracing::warn;
-use ui::control::HostControls;
 use ui::{AuditLog, CertificateError, Https, KnownTokens, ProcessLink, RevokedTokens, Tls};
 
 use crate::{Config, Membership, PemCertificate, VERSION, hostname};

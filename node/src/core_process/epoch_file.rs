@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use gossip::identity::state_dir::StateDir;
 use gossip::{Epoch, Identity};
+use state_dir::StateDir;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;

@@ -4,11 +4,11 @@ use std::ffi::CString;
 use std::io;
 use std::os::fd::OwnedFd;
 
-use gossip::identity::state_dir::StateDir;
 use rustix::fs::{
     AtFlags, Dir, FileType, Gid, Mode, OFlags, Uid, chownat, fchown, fstat, mkdirat, openat, renameat, statat,
 };
 use rustix::io::Errno;
+use state_dir::StateDir;
 
 const NAME: &str = "front";
 

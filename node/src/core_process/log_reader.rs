@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use diagnosis::{LogReading, LogRequest};
+use host_controls::{ControlError, HostControls, LastLines, last_lines};
 use jiff::Timestamp;
 use logs::{Line, cleaned};
 use secrets::masked;
@@ -15,7 +16,6 @@ use topology::ContainerId;
 use topology::model::graph::HostGraph;
 use topology::model::workload::has_log;
 use tracing::debug;
-use ui::control::{ControlError, HostControls, LastLines, last_lines};
 
 /// The limits of each part of a reading.
 const PART: LastLines =

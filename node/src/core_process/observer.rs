@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use diagnosis::{Judge, LogJudge, Moment, Quote};
-use gossip::identity::state_dir::StateDir;
 use probe::OwnFacts;
 use probe::refusals::Refusals;
 use probe::schedule::read_clocks;
 use probe::signals::SignalQueue;
+use state_dir::StateDir;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, sleep};

@@ -4,6 +4,10 @@ use std::future::ready;
 use std::time::Duration;
 
 use futures_util::stream;
+use host_controls::{
+    ContainerPhase, ContainerState, ControlError, ControlFuture, HostControls, LogOptions, Output, OutputChannel,
+    OutputStream,
+};
 use logs::QuotedMessage;
 use probe::schedule::read_clocks;
 use tokio::sync::watch;
@@ -13,10 +17,6 @@ use topology::model::fact::Container;
 use topology::model::kind::Kind;
 use topology::model::text::stable_hash;
 use topology::{Cluster, ContainerId, Timestamp};
-use ui::control::{
-    ContainerPhase, ContainerState, ControlError, ControlFuture, HostControls, LogOptions, Output, OutputChannel,
-    OutputStream,
-};
 
 /// Milliseconds between two messages.
 const INTERVAL_MS: u64 = 900;

@@ -5,10 +5,10 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 
 use gossip::identity::secret::ClusterSecret;
-use gossip::identity::state_dir::StateDir;
 use gossip::{Identity, PeerId};
 use gossip_net::swarm::{self, DialError, PeerCheck, SwarmHandle, SwarmStartError};
 use limits::Strangers;
+use state_dir::StateDir;
 use tokio_util::sync::CancellationToken;
 
 use super::{Check, Verdict};

@@ -12,13 +12,13 @@ use std::time::Duration;
 
 use api::sites::CheckResults;
 use flows::CheckConnections;
-use gossip::identity::state_dir::StateDir;
 use gossip::mesh::Role;
 use probe::UpdateSender;
 use prometheus_client::registry::Registry;
 use rpc::Rpc;
 use rpc::documents::HostDocuments;
 use rpc::streams::{IncomingStream, PeerStreams};
+use state_dir::StateDir;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio_util::task::TaskTracker;

@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 
 use gossip::PeerId;
 use gossip::identity::secret::ClusterSecret;
-use gossip::identity::state_dir::StateDir;
 use gossip::mesh::{PeerLiveness, PeerStatus};
 use gossip_net::discovery::{self, DiscoveryStatus, MeshAddresses};
 use gossip_net::swarm::{DialError, NetworkCommand, NetworkEvent, Paths};
@@ -16,6 +15,7 @@ use ipnet::IpNet;
 use limits::Strangers;
 use serde::{Deserialize, Serialize};
 use serde_with::{As, serde_conv};
+use state_dir::StateDir;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 

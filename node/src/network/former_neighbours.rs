@@ -7,10 +7,10 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use gossip::PeerId;
-use gossip::identity::state_dir::StateDir;
 use gossip::mesh::PeerStatus;
 use gossip_net::discovery;
 use limits::backoff;
+use state_dir::StateDir;
 use tracing::debug;
 
 /// Name of the file in the state directory. Its first line has the PEERs and the DNS name. Each further line has the id and

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use gossip::identity::state_dir::StateDir;
+use state_dir::StateDir;
 use tracing::debug;
 
 /// Name of the file in the state directory. It has one address in each line, the newest first.

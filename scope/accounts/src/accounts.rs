@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use gossip_net::service::{ServiceUrl, TenantId, TokenSecret};
+use service_token::{ServiceUrl, TenantId, TokenSecret};
 use sqlx::query;
 
 use crate::columns::{from_limit, from_secret, now, random_bytes, random_number, to_secret};

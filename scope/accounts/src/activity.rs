@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use gossip_net::service::TenantId;
+use service_token::TenantId;
 use sqlx::query;
 
 use crate::Accounts;

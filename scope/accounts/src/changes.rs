@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use gossip_net::service::UplinkRole;
+use service_token::UplinkRole;
 use tracing::info;
 
 use crate::Tenant;

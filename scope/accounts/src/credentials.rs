@@ -1,8 +1,8 @@
 //! Creates and revokes service tokens, which are for hosts, and invitations, which are for people.
 
 use access::{AccessTokenId, Role, TokenClaims, TokenVerifier};
-use gossip_net::service::{ServiceToken, ServiceUrl, TenantId, TokenId, TokenSecret, UplinkRole};
 use jiff::Timestamp;
+use service_token::{ServiceToken, ServiceUrl, TenantId, TokenId, TokenSecret, UplinkRole};
 use sqlx::query;
 
 use crate::accounts::Accounts;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use gossip_net::service::TenantId;
+use service_token::TenantId;
 use sqlx::query;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use access::{AccessTokenId, Issuer, Member, TokenKey};
-use gossip_net::service::{TenantId, TokenId, TokenSecret, UplinkRole};
 use jiff::Timestamp;
 use serde::Serialize;
+use service_token::{TenantId, TokenId, TokenSecret, UplinkRole};
 use sqlx::{AssertSqlSafe, query};
 
 use crate::columns::{to_id, to_limit, to_secret, to_time};

@@ -7,6 +7,10 @@ use std::process::Command;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use host_controls::{
+    ContainerChange, ContainerPhase, ControlError, ExecOptions, HostControls as _, LogOptions, OutputChannel,
+    OutputStream, Signal, Terminal, TerminalRequest, TerminalSize, TerminalTarget,
+};
 use node::control::Controls;
 use node::probe::RuntimeContainers;
 use node::state_dir::StateDir;
@@ -17,10 +21,6 @@ use testkit::wait::WAIT_MAX;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
-use ui::control::{
-    ContainerChange, ContainerPhase, ControlError, ExecOptions, HostControls as _, LogOptions, OutputChannel,
-    OutputStream, Signal, Terminal, TerminalRequest, TerminalSize, TerminalTarget,
-};
 
 /// A command that ends neither by itself nor because its terminal is closed. [`running`] counts its processes.
 pub(crate) const STUBBORN: &str = "trap '' HUP; sleep 4711 & echo started; sleep 4711";

@@ -5,6 +5,10 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use host_controls::{
+    ContainerChange, ContainerPhase, ControlError, HostControls as _, LogOptions, Terminal, TerminalRequest,
+    TerminalSize, TerminalTarget,
+};
 use node::control::Controls;
 use node::probe::RuntimeContainers;
 use node::probe::cri::messages::ListContainersRequest;
@@ -21,10 +25,6 @@ use testkit::wait::WAIT_MAX;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::watch;
 use tokio::time::timeout;
-use ui::control::{
-    ContainerChange, ContainerPhase, ControlError, HostControls as _, LogOptions, Terminal, TerminalRequest,
-    TerminalSize, TerminalTarget,
-};
 
 use crate::controls::{
     STUBBORN, Tty, check_exec_options, exec, read_all, read_until, running, state_dir, wait_until, wait_until_ended,

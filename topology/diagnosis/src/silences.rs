@@ -2,71 +2,16 @@
 
 use std::ops::Range;
 
-use serde::{Deserialize, Serialize};
 use topology::cluster::HostEntry;
 use topology::model::fact::{LabelSilence, Site};
 use topology::model::kind::{Kind, Tag};
-use topology::model::rfc3339;
+pub use topology::problem::{Cause, Silence, SilenceKind};
 use topology::{Cluster, HostId, Timestamp};
 use utoipa::ToSchema;
 
 use crate::endpoint::qualified;
-use crate::problem::{Problem, Severity};
+use crate::problem::Problem;
 use crate::wording::{cut, without_rule};
-
-/// A decision that some problems begin no notification.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct Silence {
-    /// What it covers, and for how long.
-    #[serde(default)]
-    pub kind: SilenceKind,
-    /// The subject of a problem. For maintenance: a host, a project, a workload, or the URL of a site.
-    pub subject: String,
-    /// The peer ID of the only host that it covers. `null` if it covers all hosts.
-    pub host: Option<HostId>,
-    /// The name of this host, or empty.
-    pub host_name: String,
-    /// Its beginning. That of planned maintenance is in the future.
-    #[serde(with = "rfc3339")]
-    pub from: Timestamp,
-    /// Its latest end. `null` if it lasts as long as its problem or its label.
-    #[serde(with = "rfc3339::option")]
-    pub until: Option<Timestamp>,
-    /// The problem as the person has seen it. Absent for maintenance and for a label.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cause: Option<Cause>,
-    /// Who has asked for it. Empty if this is unknown.
-    pub person: String,
-    /// Why. Can be empty.
-    #[serde(default)]
-    pub reason: String,
-}
-
-/// The kinds of a [`Silence`].
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum SilenceKind {
-    /// It covers one problem, until that recovers or gets another cause.
-    Problem,
-    /// It covers everything about its subject, for a period.
-    #[default]
-    Maintenance,
-    /// It covers a workload whose containers have the label `works.weave.scope.silence`.
-    Label,
-    /// Like `problem`, but the problem ends.
-    Dismissal,
-}
-
-/// Tells a problem from a later one with the same subject.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Cause {
-    /// See `kind` of a problem.
-    #[schema(value_type = String)]
-    pub kind: Kind,
-    /// A warning that becomes critical is no longer covered.
-    pub severity: Severity,
-}
 
 /// All known silences, also planned and past ones. Those for all hosts are first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -97,7 +42,7 @@ impl Silences {
     /// The silence that covers a problem on all its hosts.
     #[must_use]
     pub fn covering(&self, cluster: &Cluster, problem: &Problem, now: Timestamp) -> Option<&Silence> {
-        self.find(cluster, problem, |silence| silence.kind != SilenceKind::Dismissal && silence.lasts_at(now))
+        self.find(cluster, problem, |silence| silence.kind != SilenceKind::Dismissal && lasts_at(silence, now))
     }
 
     /// The dismissal that ends a problem on all its hosts.
@@ -113,8 +58,8 @@ impl Silences {
             _ if silence.until.is_some_and(|until| until <= now.max(silence.from)) => false,
             SilenceKind::Maintenance | SilenceKind::Label => true,
             SilenceKind::Problem => problems.iter().any(|problem| {
-                silence.is_about(cluster, problem)
-                    || problem.hosts().any(|it| silence.has_loss_of(it, cluster, problem))
+                is_about(silence, cluster, problem)
+                    || problem.hosts().any(|it| has_loss_of(silence, it, cluster, problem))
             }),
             SilenceKind::Dismissal => false,
         };
@@ -141,62 +86,60 @@ impl Silences {
 
     fn find(&self, cluster: &Cluster, problem: &Problem, counts: impl Fn(&Silence) -> bool) -> Option<&Silence> {
         let candidates = || self.0.iter().filter(|silence| counts(silence));
-        let for_all = candidates().find(|silence| silence.host.is_none() && silence.is_about(cluster, problem));
+        let for_all = candidates().find(|silence| silence.host.is_none() && is_about(silence, cluster, problem));
         let on_host = |host: &HostId| {
             let departed = || problem.parties.iter().find(|it| it.host.as_ref() == Some(host)).map(|it| &*it.name);
             let name = cluster.host(host).map(|entry| entry.graph.name()).or_else(departed)?;
             candidates().filter(|silence| silence.host.as_ref().is_none_or(|own| own == host)).find(|silence| {
                 (silence.kind == SilenceKind::Maintenance && silence.subject == name)
-                    || silence.is_about(cluster, problem)
-                    || silence.has_loss_of(host, cluster, problem)
+                    || is_about(silence, cluster, problem)
+                    || has_loss_of(silence, host, cluster, problem)
             })
         };
         for_all.or_else(|| problem.hosts().map(on_host).reduce(Option::and).flatten())
     }
 }
 
-impl Silence {
-    /// Only maintenance is planned. The clock that gave the beginning of another silence can be ahead.
-    fn lasts_at(&self, now: Timestamp) -> bool {
-        let has_begun = self.kind != SilenceKind::Maintenance || self.from <= now;
-        has_begun && self.until.is_none_or(|until| until > now.max(self.from))
-    }
+/// Only maintenance is planned. The clock that gave the beginning of another silence can be ahead.
+fn lasts_at(silence: &Silence, now: Timestamp) -> bool {
+    let has_begun = silence.kind != SilenceKind::Maintenance || silence.from <= now;
+    has_begun && silence.until.is_none_or(|until| until > now.max(silence.from))
+}
 
-    /// Whether it names a problem, whatever the hosts and the present time are.
-    fn is_about(&self, cluster: &Cluster, problem: &Problem) -> bool {
-        match self.kind {
-            SilenceKind::Problem | SilenceKind::Dismissal => self.has_same_cause(cluster, problem),
-            // The subject of several lost hosts is only the first one, so each needs its own maintenance.
-            _ if problem.is_of_lost_hosts() => false,
-            SilenceKind::Label => means(&self.subject, without_rule(&problem.subject)),
-            SilenceKind::Maintenance => {
-                // Maintenance of one site does not excuse a fault that also harms other sites or clients.
-                let is_only_harm = problem.sites == [self.subject.as_str()]
-                    && (problem.kind == Kind::SiteDown || problem.affected.is_empty());
-                is_only_harm
-                    || self.subject == problem.subject
-                    || includes(&self.subject, without_rule(&problem.subject))
-            }
+/// Whether it names a problem, whatever the hosts and the present time are.
+fn is_about(silence: &Silence, cluster: &Cluster, problem: &Problem) -> bool {
+    match silence.kind {
+        SilenceKind::Problem | SilenceKind::Dismissal => has_same_cause(silence, cluster, problem),
+        // The subject of several lost hosts is only the first one, so each needs its own maintenance.
+        _ if problem.is_of_lost_hosts() => false,
+        SilenceKind::Label => means(&silence.subject, without_rule(&problem.subject)),
+        SilenceKind::Maintenance => {
+            // Maintenance of one site does not excuse a fault that also harms other sites or clients.
+            let is_only_harm = problem.sites == [silence.subject.as_str()]
+                && (problem.kind == Kind::SiteDown || problem.affected.is_empty());
+            is_only_harm
+                || silence.subject == problem.subject
+                || includes(&silence.subject, without_rule(&problem.subject))
         }
     }
+}
 
-    /// Whether the person has seen the loss of this host. A peer that is left alone joins all losses into one problem.
-    fn has_loss_of(&self, host: &HostId, cluster: &Cluster, problem: &Problem) -> bool {
-        let last_contact = cluster.host(host).and_then(|host| host.life.stale()?.since);
-        self.cause == Some(problem.cause())
-            && problem.is_of_lost_hosts()
-            && problem.parties.iter().any(|party| party.name == self.subject)
-            && last_contact.is_some_and(|contact| contact <= self.from)
-    }
+/// Whether the person has seen the loss of this host. A peer that is left alone joins all losses into one problem.
+fn has_loss_of(silence: &Silence, host: &HostId, cluster: &Cluster, problem: &Problem) -> bool {
+    let last_contact = cluster.host(host).and_then(|host| host.life.stale()?.since);
+    silence.cause == Some(problem.cause())
+        && problem.is_of_lost_hosts()
+        && problem.parties.iter().any(|party| party.name == silence.subject)
+        && last_contact.is_some_and(|contact| contact <= silence.from)
+}
 
-    /// Whether a problem is still the one that the person has seen. A less precise diagnosis, or a stop during the repair, is no other cause.
-    fn has_same_cause(&self, cluster: &Cluster, problem: &Problem) -> bool {
-        let Some(cause) = self.cause.filter(|_| self.subject == problem.subject) else { return false };
-        let is_other_fault = problem.kind != cause.kind && problem.is_fault() && !problem.kind.is(Tag::Requested);
-        let mut last_contacts = problem.hosts().filter_map(|host| cluster.host(host)?.life.stale()?.since);
-        let has_later_loss = problem.is_of_lost_hosts() && last_contacts.any(|contact| contact > self.from);
-        problem.since <= self.from && problem.severity >= cause.severity && !is_other_fault && !has_later_loss
-    }
+/// Whether a problem is still the one that the person has seen. A less precise diagnosis, or a stop during the repair, is no other cause.
+fn has_same_cause(silence: &Silence, cluster: &Cluster, problem: &Problem) -> bool {
+    let Some(cause) = silence.cause.filter(|_| silence.subject == problem.subject) else { return false };
+    let is_other_fault = problem.kind != cause.kind && problem.is_fault() && !problem.kind.is(Tag::Requested);
+    let mut last_contacts = problem.hosts().filter_map(|host| cluster.host(host)?.life.stale()?.since);
+    let has_later_loss = problem.is_of_lost_hosts() && last_contacts.any(|contact| contact > silence.from);
+    problem.since <= silence.from && problem.severity >= cause.severity && !is_other_fault && !has_later_loss
 }
 
 /// Whether a name means a subject, or the project or the host that the subject begins with.

@@ -22,6 +22,6 @@ mod table;
 pub use change_log::{ChangeFilter, RecentChanges};
 pub use merge::merge_changes;
 pub use node_finder::{NodeFinder, Role};
-pub use responses::{Change, HostResponse, NewConnection};
+pub use responses::HostResponse;
 pub use table::{ChangeStore, ChangeStoreStatus, ROWS_MAX};
-pub use topology::changes::{ChangeKind, End, EndKind};
+pub use topology::changes::{Change, ChangeKind, End, EndKind, NewConnection};

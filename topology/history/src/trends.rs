@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use topology::Timestamp;
 use topology::cluster::HostEntry;
 use topology::model::fact::Site;
+pub use topology::model::trend::TrendLine;
 use utoipa::ToSchema;
 
 use crate::database::{Database, DatabaseError, Schema};
@@ -96,33 +97,6 @@ impl TrendPeriod {
 impl std::fmt::Display for TrendPeriod {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         self.serialize(f)
-    }
-}
-
-/// The values of one metric.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct TrendLine {
-    /// The ID of the metric, such as `host_cpu_usage_percent`.
-    pub metric: String,
-    /// The disk, sensor, workload or host, if the metric has several lines. Otherwise empty.
-    pub object: String,
-    /// The mean and the highest reading of each step, the oldest first. `null` for a step without readings.
-    pub points: Vec<Option<[f32; 2]>>,
-}
-
-impl TrendLine {
-    /// Adds the values of further replicas, or of another workload.
-    pub fn combine(&mut self, other: &Self) {
-        let combined =
-            |own: f32, more: f32| topology::replica_metrics::combined(&other.metric, own.into(), more.into()) as f32;
-        for (own, more) in self.points.iter_mut().zip(&other.points) {
-            *own =
-                own.iter().chain(more).copied().reduce(|own, more| [0, 1].map(|part| combined(own[part], more[part])));
-        }
-    }
-
-    fn highest_mean(&self) -> f32 {
-        self.points.iter().flatten().map(|[mean, _]| *mean).fold(0.0, f32::max)
     }
 }
 

@@ -5,9 +5,8 @@ use std::sync::LazyLock;
 
 use jiff::{SignedDuration, Timestamp};
 use regex::bytes::Regex;
-use serde::{Deserialize, Serialize};
 use topology::model::kind::Kind;
-use utoipa::ToSchema;
+pub use topology::problem::QuotedMessage;
 
 use crate::class::{class_of, position_of_phrase};
 use crate::message::{Message, messages};
@@ -84,24 +83,6 @@ pub struct Excerpt<'a> {
     pub now: Timestamp,
     /// When the program has last ended by itself with an error, if this belongs to the problem.
     pub crash: Option<Timestamp>,
-}
-
-/// A message that probably explains a problem. Its texts can contain anything that a client of the application has sent.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct QuotedMessage {
-    /// The time of the line with the headline.
-    pub time: Timestamp,
-    /// The main line, with at most 600 bytes. For a stack trace, this is the exception with the cause.
-    pub headline: String,
-    /// The headline without the time and the level, with at most 160 bytes. It can end the summary of a problem.
-    #[serde(default)]
-    pub gist: String,
-    /// Its first 20 lines, each of at most 240 bytes. Empty if the headline is its only line.
-    pub lines: Vec<String>,
-    /// Number of similar messages since the beginning of the problem, in the lines that the host has read.
-    pub count: u32,
-    /// The kind of error.
-    pub class: Kind,
 }
 
 /// All messages with one template.
@@ -278,38 +259,36 @@ impl Series<'_> {
 
     fn quote(&self, position: usize) -> QuotedMessage {
         let count = self.since.len().try_into().unwrap_or(u32::MAX);
-        QuotedMessage { count, ..QuotedMessage::of(self.since[position].0) }
+        QuotedMessage { count, ..quote_of(self.since[position].0) }
     }
 }
 
-impl QuotedMessage {
-    /// The message in the output of a health check that names a cause, or else its last one. `None` if the output is empty.
-    #[must_use]
-    pub fn of_health_check(output: &[Line]) -> Option<Self> {
-        let messages = messages(output);
-        let quotes = messages.iter().map(Self::of).filter(|quote| !quote.headline.is_empty());
-        let best = quotes.max_by_key(|quote| quote.class != Kind::Other)?;
-        Some(Self { headline: shown(&format!("health check: {}", best.headline), HEADLINE_BYTES_MAX), ..best })
-    }
+/// The message in the output of a health check that names a cause, or else its last one. `None` if the output is empty.
+#[must_use]
+pub fn quote_of_health_check(output: &[Line]) -> Option<QuotedMessage> {
+    let messages = messages(output);
+    let quotes = messages.iter().map(quote_of).filter(|quote| !quote.headline.is_empty());
+    let best = quotes.max_by_key(|quote| quote.class != Kind::Other)?;
+    Some(QuotedMessage { headline: shown(&format!("health check: {}", best.headline), HEADLINE_BYTES_MAX), ..best })
+}
 
-    /// The last message of a log, although it need not be an error. Its count is 0.
-    #[must_use]
-    pub fn last_of(lines: &[Line]) -> Option<Self> {
-        let last = messages(lines).iter().rev().map(Self::of).find(|quote| !quote.headline.is_empty())?;
-        Some(Self { count: 0, ..last })
-    }
+/// The last message of a log, although it need not be an error. Its count is 0.
+#[must_use]
+pub fn quote_of_last_message(lines: &[Line]) -> Option<QuotedMessage> {
+    let last = messages(lines).iter().rev().map(quote_of).find(|quote| !quote.headline.is_empty())?;
+    Some(QuotedMessage { count: 0, ..last })
+}
 
-    pub(crate) fn of(message: &Message<'_>) -> Self {
-        let headline = message.headline();
-        let lines = message.lines.iter().filter(|_| message.lines.len() > 1).take(LINES_MAX);
-        Self {
-            time: message.time(),
-            headline: shown(&headline, HEADLINE_BYTES_MAX),
-            gist: gist(&headline),
-            lines: lines.map(|line| shown(&line.text, LINE_BYTES_MAX)).collect(),
-            count: 1,
-            class: class_of(&headline),
-        }
+pub(crate) fn quote_of(message: &Message<'_>) -> QuotedMessage {
+    let headline = message.headline();
+    let lines = message.lines.iter().filter(|_| message.lines.len() > 1).take(LINES_MAX);
+    QuotedMessage {
+        time: message.time(),
+        headline: shown(&headline, HEADLINE_BYTES_MAX),
+        gist: gist(&headline),
+        lines: lines.map(|line| shown(&line.text, LINE_BYTES_MAX)).collect(),
+        count: 1,
+        class: class_of(&headline),
     }
 }
 

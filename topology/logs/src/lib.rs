@@ -27,7 +27,7 @@ mod routine;
 mod search_pattern;
 mod template;
 
-pub use explanation::{Excerpt, QuotedMessage, explain};
+pub use explanation::{Excerpt, QuotedMessage, explain, quote_of_health_check, quote_of_last_message};
 pub use filter::Filter;
 pub use level::{Level, UnknownLevel};
 pub use line::{Line, LineSplitter, cleaned, without_escapes};

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use topology::model::kind::Kind;
 
 use crate::class::class_of;
-use crate::explanation::{FAILURE, REQUEST};
+use crate::explanation::{FAILURE, REQUEST, quote_of};
 use crate::message::{Message, messages};
 use crate::rhythm::Rhythm;
 use crate::template::Template;
@@ -123,7 +123,7 @@ impl NewErrors {
 
 impl NewError {
     fn new(message: &Message<'_>, template: Template, found_at: Timestamp) -> Self {
-        Self { template, quote: QuotedMessage::of(message), found_at, rhythm: Rhythm::new(message.time()) }
+        Self { template, quote: quote_of(message), found_at, rhythm: Rhythm::new(message.time()) }
     }
 
     fn note(&mut self, time: Timestamp) {

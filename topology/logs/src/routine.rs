@@ -9,7 +9,7 @@ use jiff::{SignedDuration, Timestamp};
 use topology::model::kind::Kind;
 
 use crate::class::class_of;
-use crate::explanation::REQUEST;
+use crate::explanation::{REQUEST, quote_of};
 use crate::message::{Message, messages};
 use crate::repetition::{USUAL_FOR, is_error};
 use crate::rhythm::{BURST, BURSTS_MIN, Rhythm};
@@ -100,7 +100,7 @@ impl Routine {
     }
 
     fn note(&mut self, message: &Message<'_>) {
-        let quote = QuotedMessage { lines: Vec::new(), ..QuotedMessage::of(message) };
+        let quote = QuotedMessage { lines: Vec::new(), ..quote_of(message) };
         // The errors in an access log are usually those of a backend, whose edge shows them better. And each client has its own template there,
         // which ceases when this client leaves.
         if REQUEST.is_match(quote.headline.as_bytes()) {

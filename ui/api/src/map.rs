@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use topology::NodeId;
-use topology::describe::detail::Detail;
-use topology::describe::detail::EdgeMetrics;
+use topology::describe::detail::{Detail, EdgeMetrics};
 use topology::describe::summary::Summary;
 use utoipa::ToSchema;
 
@@ -120,10 +119,10 @@ pub struct Nodes<N = BTreeMap<NodeId, Summary>> {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Problems {
     /// The worst one is first.
-    pub problems: Vec<diagnosis::Problem>,
+    pub problems: Vec<topology::problem::Problem>,
     /// The silences that last or are planned, also those without a problem.
     #[serde(default)]
-    pub silences: Vec<diagnosis::Silence>,
+    pub silences: Vec<topology::problem::Silence>,
     /// What scope should see but does not, one sentence each. All is well only if this is empty too.
     #[serde(default)]
     pub unknowns: Vec<String>,

@@ -1,8 +1,8 @@
 //! The recorded history of a peer.
 
-use history::trends::TrendLine;
 use serde::{Deserialize, Serialize};
 use topology::model::rfc3339;
+use topology::model::trend::TrendLine;
 use topology::{MetricSample, Timestamp};
 use utoipa::ToSchema;
 

@@ -1,10 +1,9 @@
 //! Queries of the history of all hosts.
 
-use history::changes::Change;
 use serde::{Deserialize, Serialize};
-use topology::HostId;
-use topology::Timestamp;
+use topology::changes::Change;
 use topology::model::rfc3339;
+use topology::{HostId, Timestamp};
 use utoipa::ToSchema;
 
 /// The merged changes of all hosts.

@@ -4,14 +4,14 @@ use std::fmt;
 use std::sync::Arc;
 
 use access::{Issuer, Role, TokenKey, TokenVerifier};
+use host_controls::HostControls;
 use rpc::streams::PeerStreams;
 
 use crate::PeerAbout;
 use crate::auth::audit::AuditLog;
 use crate::auth::known_tokens::KnownTokens;
 use crate::auth::revoked::RevokedTokens;
-use crate::control::HostControls;
-use crate::control::no_controls::NoControls;
+use crate::no_controls::NoControls;
 use crate::server::random::random_bytes;
 use crate::settings::SharedSettings;
 

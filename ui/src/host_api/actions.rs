@@ -2,9 +2,9 @@
 
 use access::Role;
 use api::control::Action;
+use host_controls::{ContainerPhase, ContainerState, ProcessState, is_host_workload};
 
 use crate::auth::{AccessError, Auth, Caller};
-use crate::control::{ContainerPhase, ContainerState, ProcessState, is_host_workload};
 
 /// ID, label and role of an action, and whether people have to confirm it.
 pub(super) struct Kind(pub(super) &'static str, pub(super) &'static str, pub(super) Role, pub(super) bool);

@@ -4,9 +4,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use host_controls::{ContainerChange, ControlError};
 use parking_lot::Mutex;
-
-use crate::control::{ContainerChange, ControlError};
 
 /// Maximum number of changes at the same time.
 const CHANGES_MAX: usize = 128;
@@ -57,7 +56,7 @@ impl Drop for RunningChange {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::Signal;
+    use host_controls::Signal;
 
     #[test]
     fn the_number_of_changes_is_limited() {

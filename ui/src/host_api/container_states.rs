@@ -5,11 +5,10 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use host_controls::{ContainerState, ControlError, HostControls};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
-
-use crate::control::{ContainerState, ControlError, HostControls};
 
 /// Age up to which a state is used.
 const AGE_MAX: Duration = Duration::from_secs(1);

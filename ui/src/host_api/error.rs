@@ -1,9 +1,9 @@
 //! Why a request for a host failed.
 
 use api::ErrorCode;
+use host_controls::ControlError;
 use rpc::connection::RpcError;
 
-use crate::control::ControlError;
 use crate::http::error::ApiError;
 
 /// Why a request did not reach the controls of its host.

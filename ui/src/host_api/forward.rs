@@ -34,6 +34,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use data_encoding::HEXLOWER;
 use futures_util::TryStreamExt as _;
+use host_controls::ControlError;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use rpc::connection::PeerConnection;
@@ -47,7 +48,6 @@ use crate::auth::token_end::{TokenEnd, until_token_ends};
 use crate::auth::{
     self, AccessError, Auth, CLIENT_HEADER, Caller, Identity, OPERATOR_HEADER, ROLE_HEADER, client_header, credentials,
 };
-use crate::control::ControlError;
 use crate::host_api::HostApi;
 use crate::host_api::error::HostApiError;
 use crate::host_api::terminal::IDLE_MAX;

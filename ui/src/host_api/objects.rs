@@ -7,12 +7,12 @@ use api::control::Action;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use host_controls::{ControlError, ObjectChange};
 
 use super::actions::{Kind, offer};
 use super::{ContainerPath, HostApi, container_id};
 use crate::auth::audit::AuditedAction;
 use crate::auth::{Caller, Identity};
-use crate::control::{ControlError, ObjectChange};
 use crate::http::error::{ApiError, bad_parameter};
 use crate::http::params::Params;
 

@@ -1,6 +1,7 @@
 //! Names of signals.
 
-use crate::control::Signal;
+use host_controls::Signal;
+
 use crate::http::error::{ApiError, bad_parameter};
 
 /// Names of the signals 1 to 31 on Linux for x86 and ARM (signal(7)).

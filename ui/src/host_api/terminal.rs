@@ -23,6 +23,7 @@ use axum::extract::{Path, Query, Request, State};
 use axum::http::header::SEC_WEBSOCKET_PROTOCOL;
 use axum::http::{HeaderValue, Uri};
 use axum::response::Response;
+use host_controls::{ExecOptions, TerminalRequest, TerminalSize, TerminalTarget};
 use tokio_tungstenite::tungstenite::handshake::server::create_response;
 use tracing::debug;
 
@@ -31,7 +32,6 @@ pub(crate) use permits::TerminalPermits;
 use crate::auth::audit::AuditedAction;
 use crate::auth::token_end::TokenEnd;
 use crate::auth::{Caller, credentials};
-use crate::control::{ExecOptions, TerminalRequest, TerminalSize, TerminalTarget};
 use crate::host_api::error::HostApiError;
 use crate::host_api::{ContainerPath, HostApi, container_id};
 use crate::http::error::{ApiError, RequestError, bad_parameter, quoted};

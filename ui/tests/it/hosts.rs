@@ -10,6 +10,11 @@ use std::time::Duration;
 use access::{AccessTokenId, Delegation, Issuer, Role, TokenClaims, TokenKey, TokenVerifier};
 use data_encoding::BASE64URL_NOPAD;
 use futures_util::{StreamExt, stream};
+use host_controls::{
+    ContainerChange, ContainerPhase, ContainerState, ControlError, ControlFuture, Environment, HostAccess,
+    HostControls, LogOptions, Output, OutputChannel, OutputStream, ProcessState, Signal, Terminal, TerminalRequest,
+    TerminalSession, TerminalSize, TerminalTarget,
+};
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
 use rpc::streams::{ByteStream, IncomingStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
@@ -20,11 +25,6 @@ use tokio::io::{AsyncReadExt, DuplexStream, duplex};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{mpsc, watch};
 use topology::{HostId, ProcessId};
-use ui::control::{
-    ContainerChange, ContainerPhase, ContainerState, ControlError, ControlFuture, Environment, HostAccess,
-    HostControls, LogOptions, Output, OutputChannel, OutputStream, ProcessState, Signal, Terminal, TerminalRequest,
-    TerminalSession, TerminalSize, TerminalTarget,
-};
 use ui::{
     Access, App, AuditLog, Controls, History, Https, KnownTokens, Listeners, PeerAbout, ProcessLink, RevokedTokens,
     SharedSettings, Tls,
@@ -351,7 +351,7 @@ impl HostControls for FakeHost {
         Box::pin(async move { known.map(|()| state) })
     }
 
-    fn change_object(&self, object: [String; 3], change: ui::control::ObjectChange) -> ControlFuture<'_, ()> {
+    fn change_object(&self, object: [String; 3], change: host_controls::ObjectChange) -> ControlFuture<'_, ()> {
         self.record(format!("{change:?} {object:?}"));
         Box::pin(std::future::ready(Ok(())))
     }

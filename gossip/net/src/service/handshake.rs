@@ -18,13 +18,12 @@ use futures::{AsyncReadExt as _, AsyncWriteExt as _};
 use gossip::PeerId;
 use gossip::identity::key_conflict::RunAge;
 use libp2p_identity::Keypair;
-use serde::{Deserialize, Serialize};
+use service_token::derive;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 
-use super::TokenSecret;
 use super::socket::{MESSAGE_BYTES_MAX, WebSocketBytes, encrypt};
-use super::token::derive;
+use super::{TokenSecret, UplinkRole};
 use crate::streams::{Side, Socket};
 use crate::swarm::setup::is_closed;
 use crate::swarm::substreams;
@@ -40,15 +39,6 @@ const HANDSHAKE_MESSAGE_BYTES_MAX: usize = 1024;
 
 /// Maximum number of characters that are shown of a text from the other side.
 const TEXT_CHARACTERS_MAX: usize = 300;
-
-/// The role of a peer in the mesh of a tenant.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum UplinkRole {
-    /// A host. It sends its own facts, and accepts streams.
-    Publisher = 1,
-    /// It receives the facts of all hosts, and opens circuits to them.
-    Viewer = 2,
-}
 
 /// Why a handshake failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

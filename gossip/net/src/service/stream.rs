@@ -15,6 +15,7 @@ use std::{fmt, io};
 
 use gossip::PeerId;
 use libp2p_identity::Keypair;
+use service_token::derive;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -22,7 +23,6 @@ use tokio_util::compat::TokioAsyncReadCompatExt as _;
 
 use super::handshake::in_time;
 use super::socket::encrypt;
-use super::token::derive;
 use super::{HandshakeError, OpenError, TenantId, TokenSecret};
 use crate::streams::{self, Response, SessionStream, Side, Socket};
 

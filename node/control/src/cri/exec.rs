@@ -11,6 +11,9 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
+use host_controls::{
+    ControlError, ControlFuture, Output, OutputChannel, OutputStream, Terminal, TerminalSession, TerminalSize,
+};
 use probe::cri::messages::ContainerState;
 use probe::cri::{RuntimeClient, RuntimeError};
 use rustix::fs::{CWD, Mode, mkfifoat, unlink};
@@ -22,9 +25,6 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
 use tokio_util::io::ReaderStream;
 use tokio_util::sync::CancellationToken;
 use topology::ContainerId;
-use ui::control::{
-    ControlError, ControlFuture, Output, OutputChannel, OutputStream, Terminal, TerminalSession, TerminalSize,
-};
 
 use super::CriContainer;
 use super::tasks::{

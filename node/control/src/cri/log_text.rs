@@ -4,8 +4,8 @@
 //! All parts but the last one have the tag `P`.
 
 use bytes::{Bytes, BytesMut};
+use host_controls::{Output, OutputChannel};
 use jiff::Timestamp;
-use ui::control::{Output, OutputChannel};
 
 /// Number of spaces before the text of a line.
 const HEADER_SPACES: usize = 3;

@@ -13,10 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream;
+use host_controls::{LogOptions, Output, OutputStream};
 use rustix::fs::{Mode, OFlags};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
-use ui::control::{LogOptions, Output, OutputStream};
 
 use super::log_text::CriLogText;
 

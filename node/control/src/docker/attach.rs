@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use host_controls::{ContainerPhase, ControlError, ControlFuture, HostAccess, Terminal, TerminalSession, TerminalSize};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use topology::ContainerId;
-use ui::control::{ContainerPhase, ControlError, ControlFuture, HostAccess, Terminal, TerminalSession, TerminalSize};
 
 use super::client::{DockerClient, DockerRequest};
 use super::terminal::{DETACH_KEYS, connect};

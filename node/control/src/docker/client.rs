@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use host_controls::ControlError;
 use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::header::{CONNECTION, CONTENT_TYPE, UPGRADE};
@@ -14,7 +15,6 @@ use secrets::masked;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::timeout;
-use ui::control::ControlError;
 
 /// Maximum size of a response that is read at once. The longest ones are descriptions of containers.
 const RESPONSE_BYTES_MAX: usize = 4 * 1024 * 1024;

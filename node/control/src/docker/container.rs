@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use host_controls::{ContainerPhase, ContainerState};
 use serde::Deserialize;
-use ui::control::{ContainerPhase, ContainerState};
 
 use crate::host_reach::HostReach;
 use crate::processes::HostProcesses;
@@ -150,9 +150,9 @@ impl InspectedContainer {
 
 #[cfg(test)]
 mod tests {
-    use gossip::identity::state_dir::StateDir;
+    use host_controls::ControlError;
     use serde_json::json;
-    use ui::control::ControlError;
+    use state_dir::StateDir;
 
     use super::*;
     use crate::sessions::TerminalSessions;

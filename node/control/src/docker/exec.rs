@@ -8,6 +8,7 @@
 use std::future::pending;
 use std::time::Duration;
 
+use host_controls::{ContainerPhase, ControlError, ControlFuture, Terminal, TerminalSession, TerminalSize};
 use limits::Backoff;
 use probe::docker::DockerEndpoint;
 use serde::Deserialize;
@@ -16,7 +17,6 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use topology::ContainerId;
-use ui::control::{ContainerPhase, ControlError, ControlFuture, Terminal, TerminalSession, TerminalSize};
 
 use super::client::{DockerClient, DockerRequest, RESPONSE_TIMEOUT};
 use super::no_such_container;
@@ -280,7 +280,7 @@ impl TerminalSession for ExecSession {
 mod tests {
     use std::sync::Arc;
 
-    use gossip::identity::state_dir::StateDir;
+    use state_dir::StateDir;
 
     use super::*;
     use crate::processes::HostProcesses;

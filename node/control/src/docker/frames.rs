@@ -9,7 +9,7 @@
 use std::io;
 
 use bytes::{Buf as _, Bytes};
-use ui::control::OutputChannel;
+use host_controls::OutputChannel;
 
 /// Maximum number of bytes in a piece of output.
 pub(super) const PIECE_BYTES_MAX: usize = 64 * 1024;

@@ -19,7 +19,7 @@ use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
 
 use bytes::{Buf as _, Bytes, BytesMut};
-use ui::control::{Output, OutputChannel};
+use host_controls::{Output, OutputChannel};
 
 use super::frames::{OutputPiece, PIECE_BYTES_MAX};
 

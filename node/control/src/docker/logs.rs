@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{FutureExt as _, stream};
+use host_controls::{ControlError, ControlFuture, LogOptions, Output, OutputStream};
 use http_body_util::BodyExt as _;
 use hyper::Response;
 use hyper::body::Incoming;
@@ -15,7 +16,6 @@ use jiff::Timestamp;
 use limits::backoff;
 use tokio::time::{sleep, timeout};
 use topology::ContainerId;
-use ui::control::{ControlError, ControlFuture, LogOptions, Output, OutputStream};
 
 use super::client::{DockerClient, DockerRequest};
 use super::frames::OutputDecoder;

@@ -6,11 +6,11 @@ use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use futures_util::{TryStreamExt as _, stream};
+use host_controls::{Output, OutputStream};
 use rpc::streams::ByteStream;
 use tokio::io::{AsyncWrite, ReadHalf, WriteHalf, split};
 use tokio_util::io::ReaderStream;
 use tokio_util::sync::{CancellationToken, DropGuard};
-use ui::control::{Output, OutputStream};
 
 use super::frames::{OutputDecoder, OutputPiece, PIECE_BYTES_MAX};
 use crate::pty::END_OF_INPUT;

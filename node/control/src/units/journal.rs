@@ -7,13 +7,13 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use futures_util::stream;
+use host_controls::{ControlError, LogOptions, Output, OutputChannel, OutputStream};
 use jiff::Timestamp;
 use rustix::thread::move_into_link_name_space;
 use serde::Deserialize;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 use tokio::net::unix::pipe;
 use tokio::task::spawn_blocking;
-use ui::control::{ControlError, LogOptions, Output, OutputChannel, OutputStream};
 
 use crate::host_shell::{PATH, namespaces};
 

@@ -2,12 +2,12 @@
 
 use access::{AccessTokenId, Issuer, Role, TokenClaims, TokenKey};
 use gossip::identity::secret::OperatorKey;
-use gossip::identity::state_dir::StateDir;
 use http_body_util::{BodyExt as _, Full};
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use rpc::streams::ByteStream;
 use serde_json::{Value, json};
+use state_dir::StateDir;
 use tempfile::TempDir;
 use tokio::net::UnixStream;
 use tokio_util::sync::{CancellationToken, DropGuard};

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use access::{Issuer, TokenKey, TokenVerifier};
 use gossip::Identity;
-use gossip::identity::state_dir::StateDir;
 use probe::{ProbeUpdate, SourceId};
+use state_dir::StateDir;
 use tempfile::TempDir;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;

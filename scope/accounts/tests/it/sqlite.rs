@@ -4,7 +4,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
 use accounts::{AccountsError, Database, Revoked, TenantLimits};
-use gossip_net::service::UplinkRole::Publisher;
+use service_token::UplinkRole::Publisher;
 
 use crate::{follow, in_hours, open, wait_until};
 

@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 
 use access::{Role, TokenVerifier};
 use accounts::{AccountsError, Database, INVITATIONS_MAX, ProcessList, Revoked, TOKENS_MAX, Tenant, TenantLimits};
-use gossip_net::service::ServiceUrl;
-use gossip_net::service::UplinkRole::Publisher;
 use jiff::Timestamp;
+use service_token::ServiceUrl;
+use service_token::UplinkRole::Publisher;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -67,7 +67,7 @@ async fn members_targets_and_problems_belong_to_one_tenant(database: &Database) 
     accounts.store_usage(&usages).await.unwrap();
     assert_ne!(
         accounts.token(own, Publisher).await.unwrap(),
-        accounts.token(own, gossip_net::service::UplinkRole::Viewer).await.unwrap()
+        accounts.token(own, service_token::UplinkRole::Viewer).await.unwrap()
     );
 
     assert!(matches!(accounts.remove_member(other, &member, day).await, Err(AccountsError::Unknown { .. })));

@@ -289,10 +289,10 @@ impl Quotes {
             messages.insert(0, repeated.clone());
         }
         if messages.is_empty() && suspect.is_waiting {
-            messages.extend(QuotedMessage::last_of(lines));
+            messages.extend(logs::quote_of_last_message(lines));
         }
         // Most checks only say that the server does not respond, and its log says why.
-        let check = QuotedMessage::of_health_check(health_check);
+        let check = logs::quote_of_health_check(health_check);
         let log_names_cause = messages.first().is_some_and(|message| message.class != Kind::Other);
         let is_of_health_check = check.as_ref().is_some_and(|check| check.class.is(Tag::OwnCode) || !log_names_cause);
         if let Some(check) = check {

@@ -1,9 +1,9 @@
 //! Limits the number of terminal sessions. An open session never loses its permit to a new one, because somebody may
 //! work in it.
 
+use host_controls::SESSIONS_MAX;
 use limits::KeyedLimit;
 
-use crate::control::SESSIONS_MAX;
 use crate::host_api::error::HostApiError;
 use crate::http::error::ApiError;
 

@@ -9,6 +9,10 @@ use api::terminal::{ClientMessage, ServerMessage};
 use axum::body::Bytes;
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt, StreamExt};
+use host_controls::{
+    ControlError, HostAccess, Output, OutputChannel, OutputStream, Terminal, TerminalRequest,
+    TerminalSession as ProgramSession, TerminalSize,
+};
 use hyper::upgrade::Upgraded;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, copy, simplex, sink};
 use tokio::sync::watch;
@@ -21,10 +25,6 @@ use super::IDLE_MAX;
 use super::permits::TerminalPermit;
 use crate::auth::audit::AuditedAction;
 use crate::auth::token_end::TokenEnd;
-use crate::control::{
-    ControlError, HostAccess, Output, OutputChannel, OutputStream, Terminal, TerminalRequest,
-    TerminalSession as ProgramSession, TerminalSize,
-};
 use crate::host_api::HostApi;
 use crate::http::client::Client;
 use crate::http::websocket::{self, Socket, close};

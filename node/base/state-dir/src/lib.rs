@@ -8,6 +8,7 @@
 //! - Every file is opened relative to the opened directory, without following links. The peer uses only regular files that no
 //!   other user can change. This check is needed for files that another user created before an administrator repaired the
 //!   permissions of the directory.
+#![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 mod access;
 

@@ -2,10 +2,9 @@
 
 use std::future::ready;
 
+use host_controls::HostControls;
 use rpc::streams::{PeerStreamFuture, PeerStreams, PeerUnreachable};
 use topology::HostId;
-
-use crate::control::HostControls;
 
 /// Controls of a peer that does not act on its host, and that reaches no other peers.
 #[derive(Clone, Copy, Debug, Default)]

@@ -2,6 +2,7 @@
 //!
 //! A host sends the two ids in its HTTP request, so proxies can read them. It never sends the secret. Both sides derive the
 //! Noise prologue from the secret, so the handshake succeeds only if both have it.
+#![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,9 +11,9 @@ use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use gossip::identity::secret::{TextFormError, text_form};
 use gossip::wire::signing::ClusterId;
 use hkdf::Hkdf;
+pub use outbound::ServiceUrl;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-
-use super::ServiceUrl;
 
 /// Start of the text of a token. The digit is the version of the format.
 const PREFIX: &str = "scope-service1-";
@@ -43,6 +44,15 @@ pub struct ServiceToken {
     pub id: TokenId,
     /// The secret that the host shares with the service.
     pub secret: TokenSecret,
+}
+
+/// The role of a peer in the mesh of a tenant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum UplinkRole {
+    /// A host. It sends its own facts, and accepts streams.
+    Publisher = 1,
+    /// It receives the facts of all hosts, and opens circuits to them.
+    Viewer = 2,
 }
 
 /// Why a text is not a [`ServiceToken`]. The message contains at most one character of the text.
@@ -161,7 +171,8 @@ hexadecimal!(TenantId);
 hexadecimal!(TokenId);
 
 /// Derives a value with HKDF-SHA256. Values with different labels reveal nothing about each other.
-pub(super) fn derive<const N: usize>(input: &[u8], label: &[u8]) -> [u8; N] {
+#[must_use]
+pub fn derive<const N: usize>(input: &[u8], label: &[u8]) -> [u8; N] {
     let mut derived = [0; N];
     Hkdf::<Sha256>::new(None, input).expand(label, &mut derived).expect("HKDF-SHA256 derives up to 8,160 bytes");
     derived

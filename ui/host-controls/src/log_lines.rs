@@ -19,12 +19,12 @@ const TAIL_MAX: u32 = 256_000;
 const DISORDER_MAX: SignedDuration = SignedDuration::from_secs(1);
 
 /// Whether no line after this one is from `until` or earlier.
-pub(crate) fn is_past(line: &Line, until: Timestamp) -> bool {
+pub fn is_past(line: &Line, until: Timestamp) -> bool {
     line.time.duration_since(until) > DISORDER_MAX
 }
 
 /// The lines of an output with timestamps, as many at once as have arrived. A list can be empty.
-pub(crate) fn lines_of(output: OutputStream) -> impl Stream<Item = io::Result<Vec<Line>>> + Send + Unpin {
+pub fn lines_of(output: OutputStream) -> impl Stream<Item = io::Result<Vec<Line>>> + Send + Unpin {
     let mut splitter = LineSplitter::default();
     output.map(Some).chain(stream::iter([None])).map(move |piece| {
         Ok(match piece.transpose()? {

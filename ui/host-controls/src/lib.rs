@@ -1,8 +1,7 @@
-//! The actions on the containers and processes of this host. The crate `node` implements [`HostControls`]. This crate checks the
+//! The actions on the containers and processes of this host. The crate `control` implements [`HostControls`]. The crate `ui` checks the
 //! permissions, and transfers input and output.
 
-pub(crate) mod log_lines;
-pub(crate) mod no_controls;
+pub mod log_lines;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -138,7 +137,7 @@ pub struct ContainerState {
 }
 
 /// Whether the ID of a container is that of a systemd unit or a program.
-pub(crate) fn is_host_workload(id: &str) -> bool {
+pub fn is_host_workload(id: &str) -> bool {
     id.starts_with(ContainerId::HOST_WORKLOAD)
 }
 
