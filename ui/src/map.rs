@@ -5,7 +5,6 @@ mod documents;
 mod notifiers;
 mod origins;
 mod probes;
-pub(crate) mod problem_log;
 pub(crate) mod problems;
 pub(crate) mod routes;
 mod screen;
@@ -25,7 +24,7 @@ use topology::cluster::aggregates::AggregatedAddresses;
 use topology::{HostId, ViewKind};
 
 use crate::auth::Auth;
-use crate::map::problem_log::ProblemLog;
+use crate::outages::ProblemLog;
 use crate::past::PastApi;
 use crate::server::Server;
 use crate::views::cache::ViewCache;

@@ -41,7 +41,7 @@ use crate::http::error::{ApiError, bad_parameter};
 use crate::http::fair_limit::FairLimit;
 use crate::http::fair_queue::FairQueue;
 use crate::http::time_parameter::optional_time;
-use crate::map::problem_log::ProblemLog;
+use crate::outages::ProblemLog;
 use crate::server::Server;
 use crate::server::metrics::HttpMetrics;
 use replays::Replays;

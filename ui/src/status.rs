@@ -24,13 +24,12 @@ use crate::auth::audit::AuditedAction;
 use crate::auth::{AccessError, Auth, Caller, Identity};
 use crate::http::encoding::shared_json::SharedJson;
 use crate::http::error::ApiError;
-use crate::map::problem_log::ProblemLog;
 use crate::map::{problems, sites};
+use crate::outages::ProblemLog;
 use crate::page::embedding::EmbedOrigin;
-use crate::server::clock;
 use crate::server::host_check::check_name;
 use crate::server::metrics::{CurrentCounts, MEDIA_TYPE, encoded};
-use crate::server::{MapHosts, Server};
+use crate::server::{MapHosts, Server, clock};
 use crate::status::store_metrics::StoreMetrics;
 use crate::views::live::LiveViews;
 

@@ -49,7 +49,7 @@ async fn run(args: OpenArgs, log: log::LogStyle) -> Result<()> {
         state_dir,
         hostname: None,
         probes: None,
-        notify: node::notify::NotifyConfig::default(),
+        notify: node::NotifyConfig::default(),
         access: node::Access::default(),
         control: ControlConfig {
             covers_units: false,

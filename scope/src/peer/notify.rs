@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use api::client::ApiRequest;
 use api::status::NotifyResult;
 use hyper::Method;
-use node::notify::{Notifications as _, NotifyConfig};
+use node::{Notifications as _, NotifyConfig};
 
 use crate::args::NotifyTestArgs;
 use crate::client::local_peer::{self, block_on};

@@ -13,7 +13,7 @@ fn a_seed_that_is_reinstalled_without_state_and_peers_is_found_again() {
     let seed = Peer::launch(&hosts[0], &FLAGS);
     let members = [&hosts[1], &hosts[2]].map(|host| {
         let mut launch = command(host, "launch");
-        launch.args(FLAGS).arg(hosts[0].address().to_string()).env("SCOPE_LOG", "info,node::network=debug");
+        launch.args(FLAGS).arg(hosts[0].address().to_string()).env("SCOPE_LOG", "info,node::sandboxed::network=debug");
         Peer::start(host, launch)
     });
     members.iter().for_each(|member| wait_for_live_peers(member, 3));

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, Subcommand};
-use node::notify::NotifyTarget;
+use node::NotifyTarget;
 use outbound::Webhook;
 
 use crate::args::RunningPeerArgs;

@@ -2,7 +2,7 @@
 
 use accounts::{Accounts, TargetRecord};
 use anyhow::{Context as _, Result, ensure};
-use node::notify::NotifyTarget;
+use node::NotifyTarget;
 use serde_json::{Value, json};
 
 use super::explain;

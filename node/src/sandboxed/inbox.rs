@@ -1,0 +1,78 @@
+//! Passes the messages of the core to the parts of the front, and tells the core what its probes need from the cluster.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use probe::certificates::public_names;
+use tokio::net::unix::OwnedReadHalf;
+use tokio::sync::{mpsc, watch};
+use topology::cluster::aggregates::AggregatedAddresses;
+use topology::{Cluster, ClusterId, HostId};
+use ui::RevokedTokens;
+
+use crate::shared::channel::{HostChanges, MeshHints, Observations, Reader, ToCore, ToFront};
+use crate::shared::watcher::best_offers;
+
+/// If the core hangs for this time, the front ends, because other hosts would take its old facts for current ones.
+const CORE_SILENCE_MAX: Duration = Duration::from_secs(30);
+
+pub(super) struct Inbox {
+    pub(super) own: HostId,
+    pub(super) cluster: watch::Receiver<Cluster>,
+    /// See [`MeshHints::assigned`].
+    pub(super) assigned: Option<watch::Receiver<BTreeSet<ClusterId>>>,
+    pub(super) core: mpsc::Sender<ToCore>,
+    pub(super) revoked: RevokedTokens,
+    pub(super) hub: mpsc::Sender<HostChanges>,
+    /// `None` without probes.
+    pub(super) judge: Option<mpsc::Sender<Observations>>,
+    pub(super) addresses: watch::Sender<Arc<AggregatedAddresses>>,
+}
+
+impl Inbox {
+    /// Runs until the core has ended. A part of the front refuses a message only while the front ends, so that is no error.
+    pub(super) async fn run(self, first: ToFront, mut reader: Reader<OwnedReadHalf>) -> io::Result<()> {
+        reader.silence_max = self.judge.is_some().then_some(CORE_SILENCE_MAX);
+        let mut hints = MeshHints::default();
+        let mut internet = Arc::default();
+        let mut next = Some(first);
+        while let Some(message) = next {
+            if matches!(message, ToFront::Observations(_)) && std::mem::replace(&mut hints, self.hints()) != hints {
+                let _ = self.core.send(ToCore::Hints(hints.clone())).await;
+            }
+            let before = std::mem::replace(&mut internet, self.cluster.borrow().internet().clone());
+            if !Arc::ptr_eq(&before, &internet) {
+                let _ = self.core.send(ToCore::Internet(internet.clone())).await;
+            }
+            self.deliver(message).await;
+            next = reader.next().await?;
+        }
+        Ok(())
+    }
+
+    async fn deliver(&self, message: ToFront) {
+        match message {
+            ToFront::Revoked(tokens) => self.revoked.extend(tokens),
+            ToFront::Changes(changes) => drop(self.hub.send(changes).await),
+            ToFront::Addresses(addresses) => drop(self.addresses.send_replace(addresses)),
+            ToFront::Observations(observations) => {
+                if let Some(judge) = &self.judge {
+                    let _ = judge.send(observations).await;
+                }
+            }
+        }
+    }
+
+    fn hints(&self) -> MeshHints {
+        let cluster = self.cluster.borrow().clone();
+        let Some(own) = cluster.host(&self.own) else { return MeshHints::default() };
+        MeshHints {
+            public_names: public_names(&cluster, &own.graph),
+            has_other_hosts: cluster.hosts().len() > 1,
+            offers: best_offers(&cluster, &own.graph),
+            assigned: self.assigned.as_ref().map(|assigned| assigned.borrow().clone()),
+        }
+    }
+}

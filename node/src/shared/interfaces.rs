@@ -1,0 +1,13 @@
+//! Reads the network interfaces of this host.
+
+use limits::Strangers;
+use topology::model::fact::InterfaceAddress;
+
+/// Reads the addresses of this host's interfaces, and updates the exceptions that depend on them.
+pub(crate) fn read_interfaces(strangers: &Strangers) -> Vec<InterfaceAddress> {
+    let interfaces = probe::host::networks();
+    strangers.set_interfaces(
+        interfaces.iter().map(|interface| (interface.interface.as_str(), interface.address, interface.prefix)),
+    );
+    interfaces
+}
