@@ -164,7 +164,7 @@ spec:
           secret:
             secretName: scope
             defaultMode: 0400
-        # In the default volume, every user can read the token, and so could the front process on a kernel without Landlock.
+        # In the default volume, every user can read the token, and so could the sandboxed process on a kernel without Landlock.
         - name: service-account
           projected:
             defaultMode: 0400

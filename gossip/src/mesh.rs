@@ -96,7 +96,7 @@
 //!
 //! The tables of peers and links have at most [`ReplicaLimits::origins_max`] rows each.
 //!
-//! # Strangers
+//! # Untrusted peers
 //!
 //! In an open mesh, every host that can connect to a peer can also invent peers and sign facts for them. Four rules limit
 //! the damage. All peers at the same IPv4 address, or in the same IPv6 network, count as one host.

@@ -1,8 +1,8 @@
 //! The program on a host. It connects the probes, the mesh, the cluster and the web page.
 //!
-//! A peer has two processes. [`run`] runs the core, which has the privileges: the probes, the controls and the keys for tokens. It starts
-//! the [`Front`], which has the network, the hub, the history and the web server. The hub publishes the facts of this host and builds the
-//! cluster from the facts of all hosts. A [`channel`] connects both processes.
+//! A peer has two processes. [`run`] runs the privileged process, which has the privileges: the probes, the controls and the keys for
+//! tokens. It starts the [`SandboxedProcess`], which has the network, the hub, the history and the web server. The hub publishes the facts
+//! of this host and builds the cluster from the facts of all hosts. A [`channel`] connects both processes.
 //!
 //! Each process has a folder whose modules are private, so neither can import the code of the other. `shared` has what both use.
 //!
@@ -17,11 +17,11 @@ pub use checks;
 pub use control;
 pub use gossip::identity::secret;
 pub use gossip_net::{discovery, service};
-pub use limits::Strangers;
+pub use limits::UntrustedAddresses;
 pub use privileged::{CONTROL_SOCKET, ControlSetupError, doctor, run};
 pub use probe;
 pub use sandbox;
-pub use sandboxed::{Front, NO_LANDLOCK, tenant};
+pub use sandboxed::{NO_LANDLOCK, SandboxedProcess, tenant};
 pub use shared::config::{
     Config, ControlConfig, DemoConfig, HistoryConfig, InvalidNotifyTarget, Membership, MeshConfig, NotifyConfig,
     NotifyTarget, PageAddress, PemCertificate, ProbeConfig, ServiceConfig, Supervision,
@@ -60,11 +60,11 @@ pub enum RunError {
     /// Tokens or controls cannot be set up.
     #[error(transparent)]
     Controls(#[from] ControlSetupError),
-    /// The front has failed before it has served anything, for this reason.
+    /// The sandboxed process has failed before it has served anything, for this reason.
     #[error("{0}")]
-    Front(String),
+    SandboxedProcess(String),
     /// One process cannot start or reach the other one.
-    #[error("cannot connect the core and the front process: {0}")]
+    #[error("cannot connect the privileged and the sandboxed process: {0}")]
     Channel(io::Error),
     /// A thread cannot be started.
     #[error("cannot start a thread: {0}")]

@@ -1,13 +1,13 @@
-//! The front of a peer: the process that faces the network. It has the mesh, the page, the judge, the history, the checks and the
+//! The sandboxed process of a peer: the process that faces the network. It has the mesh, the page, the detector, the history, the checks and the
 //! notifications. It gives up its privileges before it reads from the network.
 
 mod confinement;
 mod demo;
+mod detector;
 mod history_thread;
 mod hub;
 mod inbox;
 mod joiner;
-mod judge;
 mod label_silences;
 mod lasting_state;
 mod metrics;
@@ -42,7 +42,7 @@ use crate::RunError;
 use crate::sandboxed::hub::Farewell;
 use crate::sandboxed::network::NetworkThread;
 use crate::shared::channel::setup::Setup;
-use crate::shared::channel::{QUEUE_MAX, Reader, Started, ToCore};
+use crate::shared::channel::{QUEUE_MAX, Reader, Started, ToPrivileged};
 use crate::shared::state_files::StateFiles;
 use crate::shared::tasks::Tasks;
 use crate::shared::{STOP_TIMEOUT, channel, host_id, with_causes};
@@ -52,23 +52,23 @@ use start::{Parts, Peer};
 /// A SIGTERM means a leave if root has announced that within this time.
 const LEAVE_WITHIN: Duration = Duration::from_mins(1);
 
-/// A confined front that has not started yet.
-pub struct Front {
+/// A confined sandboxed process that has not started yet.
+pub struct SandboxedProcess {
     setup: Setup,
     sandbox_gaps: Vec<String>,
     messages: UnixStream,
     for_files: OwnedFd,
-    /// Takes the sockets that listen, so that the core can close them if this process cannot end.
+    /// Takes the sockets that listen, so that the privileged process can close them if this process cannot end.
     for_listeners: OwnedFd,
     listener: Option<TcpListener>,
     recording: Option<File>,
 }
 
-impl Front {
-    /// Reads the setup from the core, and confines this process. Call this before other threads are started.
+impl SandboxedProcess {
+    /// Reads the setup from the privileged process, and confines this process. Call this before other threads are started.
     ///
     /// # Errors
-    /// If no core has started this process, or if it cannot give up its privileges.
+    /// If no privileged process has started this process, or if it cannot give up its privileges.
     pub fn enter() -> io::Result<Self> {
         rustix::thread::set_name(c"scope-front")?;
         let for_files = io::stdin().as_fd().try_clone_to_owned()?;
@@ -84,36 +84,39 @@ impl Front {
         let listener = setup.has_listener.then(next_file).transpose()?.map(TcpListener::from);
         let recording = setup.has_recording.then(next_file).transpose()?.map(File::from);
         let sandbox_gaps = confinement::confine(&setup, directory).inspect_err(|error| {
-            let reason = format!("its front process cannot give up its privileges: {error}");
-            let _ = messages.write_all(&channel::encode(&ToCore::Failed(reason)));
+            let reason = format!("its sandboxed process cannot give up its privileges: {error}");
+            let _ = messages.write_all(&channel::encode(&ToPrivileged::Failed(reason)));
         })?;
         messages.set_nonblocking(true)?;
         Ok(Self { setup, sandbox_gaps, messages, for_files, for_listeners, listener, recording })
     }
 
-    /// Runs until SIGTERM or SIGINT, a failure or the end of the core. Tells the core why it ends.
+    /// Runs until SIGTERM or SIGINT, a failure or the end of the privileged process. Tells the privileged process why it ends.
     ///
     /// # Errors
-    /// If it cannot use the channel to the core.
+    /// If it cannot use the channel to the privileged process.
     pub async fn run(self) -> io::Result<()> {
         let (reader, writer) = tokio::net::UnixStream::from_std(self.messages.try_clone()?)?.into_split();
-        let (core, mut queue) = mpsc::channel(QUEUE_MAX);
-        // The core kills a front that has sent its last message.
+        let (privileged, mut queue) = mpsc::channel(QUEUE_MAX);
+        // The privileged process kills a sandboxed process that has sent its last message.
         tokio::spawn(async move { channel::write_all(writer, &mut queue).await });
-        let last = self.serve(Reader::new(reader, u32::MAX as usize), &core).await;
-        let last = last.unwrap_or_else(|error| Some(ToCore::Failed(with_causes(&error))));
+        let last = self.serve(Reader::new(reader, u32::MAX as usize), &privileged).await;
+        let last = last.unwrap_or_else(|error| Some(ToPrivileged::Failed(with_causes(&error))));
         if let Some(message) = last {
-            let _ = tokio::time::timeout(STOP_TIMEOUT, async { tokio::join!(core.send(message), core.closed()) }).await;
+            let _ = tokio::time::timeout(STOP_TIMEOUT, async {
+                tokio::join!(privileged.send(message), privileged.closed())
+            })
+            .await;
         }
         Ok(())
     }
 
-    /// Returns the last message for the core.
+    /// Returns the last message for the privileged process.
     async fn serve(
         self,
         mut reader: Reader<OwnedReadHalf>,
-        core: &mpsc::Sender<ToCore>,
-    ) -> Result<Option<ToCore>, RunError> {
+        privileged: &mpsc::Sender<ToPrivileged>,
+    ) -> Result<Option<ToPrivileged>, RunError> {
         let Setup { config, identity, files, .. } = self.setup;
         let mut terminate = signal(SignalKind::terminate()).map_err(RunError::Channel)?;
         let mut interrupt = signal(SignalKind::interrupt()).map_err(RunError::Channel)?;
@@ -129,27 +132,28 @@ impl Front {
             directory,
             files: files.clone(),
             recording: self.recording,
-            core: core.clone(),
+            privileged: privileged.clone(),
             tasks: Tasks::new(CancellationToken::new()),
         };
         let Parts { app, inbox, listen, incoming, state } = peer.start(&network, farewell.clone()).await?;
         let mut tasks = peer.tasks;
         if let Err(error) = descriptors::send_listeners(&self.for_listeners) {
-            tracing::debug!(%error, "the core cannot close the ports of this process");
+            tracing::debug!(%error, "the privileged process cannot close the ports of this process");
         }
         let pid = config.host.as_ref().and_then(|host| own_pid(&host.proc_root));
-        let _ = core
-            .send(ToCore::Started(Started { mesh: MeshProcess { pid, listen }, sandbox_gaps: self.sandbox_gaps }))
+        let _ = privileged
+            .send(ToPrivileged::Started(Started { mesh: MeshProcess { pid, listen }, sandbox_gaps: self.sandbox_gaps }))
             .await;
         let Some(first) = reader.next().await.map_err(RunError::Channel)? else { return Ok(None) };
 
         let (link, passing) = channel::link(self.for_files).map_err(RunError::Channel)?;
         tokio::spawn(passing);
         let http = self.listener.map(TryFrom::try_from).transpose().map_err(RunError::Http)?;
-        let listeners = ui::Listeners { http, tls: config.certificate.clone(), core: Some(link), peers: incoming };
+        let listeners =
+            ui::Listeners { http, tls: config.certificate.clone(), privileged: Some(link), peers: incoming };
         let (asked, leave_asked_at) = watch::channel(None);
         tasks.spawn_fallible(ui::serve(listeners, app.reporting_leave(asked), tasks.stop()));
-        tasks.spawn_until_stopped(files.clone().copy(core.clone()));
+        tasks.spawn_until_stopped(files.clone().copy(privileged.clone()));
         let signalled = async {
             tokio::select! {
                 _ = interrupt.recv() => Farewell::Leave,
@@ -165,7 +169,7 @@ impl Front {
                 Ok(None)
             }
             // Only the hub stops the tasks.
-            stopped = tasks.until_stopped() => stopped.map(|()| Some(ToCore::NeedsNewKey)),
+            stopped = tasks.until_stopped() => stopped.map(|()| Some(ToPrivileged::NeedsNewKey)),
             ended = tokio::spawn(inbox.run(first, reader)) => ended.map_err(RunError::Failed)?.map(|()| None).map_err(RunError::Channel),
         };
         let deadline = Instant::now() + STOP_TIMEOUT;

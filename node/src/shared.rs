@@ -2,9 +2,9 @@
 
 pub mod channel;
 pub(crate) mod config;
-pub(crate) mod duty;
 pub(crate) mod identity;
 pub(crate) mod interfaces;
+pub(crate) mod leader_election;
 pub(crate) mod local_facts;
 pub mod map_address;
 pub mod services_file;

@@ -27,7 +27,7 @@ use settings::{Settings, other_variables};
 fn main() -> ExitCode {
     process::name_service::use_only_built_in_sources();
     let command_line = Vec::from_iter(std::env::args_os());
-    if let Some(result) = peer::front::run_if_asked(&command_line) {
+    if let Some(result) = peer::sandboxed::run_if_asked(&command_line) {
         return result.map_or_else(|error| report(&error, ExitCode::FAILURE), |()| ExitCode::SUCCESS);
     }
     let (command, settings) = match settings::read(&command_line) {

@@ -3,13 +3,13 @@
 pub(crate) mod announcement;
 pub(crate) mod detach;
 pub(crate) mod doctor;
-pub(crate) mod front;
 pub(crate) mod host_names;
 pub(crate) mod install;
 pub(crate) mod launch;
 pub(crate) mod notify;
 pub(crate) mod peer_container;
 pub(crate) mod restart;
+pub(crate) mod sandboxed;
 pub(crate) mod secure;
 pub(crate) mod status;
 pub(crate) mod stop;

@@ -60,7 +60,7 @@ struct DemoHost {
     containers: Vec<DemoContainer>,
     is_silent: bool,
     /// Its current reports and symptoms.
-    judgements: Vec<Fact>,
+    evaluations: Vec<Fact>,
 }
 
 /// A synthetic cluster.
@@ -94,7 +94,7 @@ impl Demo {
             peer: peer(setup, number),
             containers: Vec::new(),
             is_silent: false,
-            judgements: Vec::new(),
+            evaluations: Vec::new(),
         };
         let mut demo = Self { setup, hosts: (0..hosts).map(host).collect(), writer: ClusterWriter::default() };
         // Neighbours in the list are on one host, because they use each other.
@@ -126,10 +126,10 @@ impl Demo {
             }
             self.writer.add_metrics(&host.peer, host.metrics(self.setup, now));
         }
-        let judgements: Vec<_> = self.hosts.iter().map(|host| self.judge(host)).collect();
-        for (host, new) in self.hosts.iter_mut().zip(judgements).filter(|(host, new)| host.judgements != *new) {
-            self.writer.apply(&host.peer, changes(&host.judgements, &new));
-            host.judgements = new;
+        let evaluations: Vec<_> = self.hosts.iter().map(|host| self.evaluate(host)).collect();
+        for (host, new) in self.hosts.iter_mut().zip(evaluations).filter(|(host, new)| host.evaluations != *new) {
+            self.writer.apply(&host.peer, changes(&host.evaluations, &new));
+            host.evaluations = new;
         }
     }
 

@@ -61,7 +61,7 @@ pub struct Problem {
     /// The names from the subject to the outermost affected client. Each one depends on the one before it.
     #[serde(default)]
     pub path: Vec<String>,
-    /// The path, with the harm of each name.
+    /// The path, with the impact of each name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<PathStep>,
     /// The changes of the path and of the suspects in the last day. The one nearest to the beginning is first.
@@ -87,7 +87,7 @@ pub struct Problem {
     /// Why it has ended although scope has seen no recovery, such as `anna has dismissed it`. Absent otherwise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end_note: Option<String>,
-    /// When it last harmed a client, if that is some minutes ago. Too few clients have tried since to show a recovery.
+    /// When it last affected a client, if that is some minutes ago. Too few clients have tried since to show a recovery.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "rfc3339::option")]
     pub quiet_since: Option<Timestamp>,
     /// The containers or hosts of the subject that have the problem.
@@ -105,7 +105,7 @@ pub struct PathStep {
     /// The name, with one of its replicas.
     pub endpoint: SymptomEndpoint,
     /// The symptom of this workload, such as `fails 100 % of requests`. Empty if it has none.
-    pub harm: String,
+    pub impact: String,
 }
 
 /// A deployment, or new settings of a workload.
@@ -241,7 +241,7 @@ pub fn reference(id: &str, since: Timestamp) -> String {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
-    /// It harms clients for longer than chance or a restart explains, or a service says that it is broken.
+    /// It affects clients for longer than chance or a restart explains, or a service says that it is broken.
     Critical,
     /// Anything else.
     #[default]
@@ -254,16 +254,16 @@ pub enum Severity {
 pub enum Basis {
     /// It has a fault of its own, such as a full disk.
     Fault,
-    /// It has changed just before the harm began.
+    /// It has changed just before the impact began.
     Change,
-    /// Only its own calls fail, while other clients of the same server succeed. Or several harmed workloads have it in common.
+    /// Only its own calls fail, while other clients of the same server succeed. Or several affected workloads have it in common.
     Comparison,
     /// It is behind an edge whose errors scope cannot see.
     OpaqueEdge,
-    /// It is the deepest workload in which scope sees harm. Also stands for the reasons of other versions.
+    /// It is the deepest workload in which scope sees impact. Also stands for the reasons of other versions.
     #[default]
     #[serde(other)]
-    DeepestHarm,
+    DeepestImpact,
 }
 
 /// A log with messages that can explain a problem. They are at `/api/hosts/{host}/containers/{container}/quotes/{quote}`.

@@ -57,7 +57,7 @@ impl Timing {
     /// The times of a peer outside of tests.
     pub const REAL: Self = Self {
         burst: Duration::from_secs(10),
-        // Half a minute, so that a redeployment causes no alarm, and the inaccuracy of two rounds of the judge.
+        // Half a minute, so that a redeployment causes no alarm, and the inaccuracy of two rounds of the detector.
         signal_hold: Duration::from_secs(34),
         state_hold: Duration::from_secs(6),
         requests_hold: Duration::from_secs(40),

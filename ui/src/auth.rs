@@ -15,7 +15,6 @@
 
 mod access_error;
 pub(crate) mod audit;
-pub(crate) mod core_calls;
 pub(crate) mod credentials;
 pub(crate) mod devices;
 pub(crate) mod failed_logins;
@@ -24,6 +23,7 @@ pub(crate) mod identity_provider;
 pub(crate) mod known_tokens;
 pub(crate) mod nonces;
 pub(crate) mod one_time_codes;
+pub(crate) mod privileged_calls;
 pub(crate) mod refusals;
 mod renewals;
 pub(crate) mod revoked;
@@ -65,11 +65,11 @@ use crate::server::clock::{CLOCK_SKEW_MAX, token_time};
 use crate::server::random::random_bytes;
 use crate::server::{Server, host_check};
 use crate::settings::SharedSettings;
-use core_calls::ShownToken;
 use failed_logins::FailedLogins;
 use known_tokens::KnownTokens;
 use nonces::Nonces;
 use one_time_codes::OneTimeCodes;
+use privileged_calls::ShownToken;
 use renewals::Renewals;
 use revoked::RevokedTokens;
 
@@ -88,8 +88,8 @@ pub(crate) const OPERATOR_HEADER: HeaderName = HeaderName::from_static("x-scope-
 /// Everything that is needed to check tokens.
 pub(crate) struct Auth {
     pub(crate) server: Arc<Server>,
-    /// In a front: the process that has the keys. The verifier of a front knows only the operator key.
-    pub(crate) core: Option<OtherProcess>,
+    /// In the sandboxed process: the process that has the keys. The verifier of a sandboxed process knows only the operator key.
+    pub(crate) privileged: Option<OtherProcess>,
     pub(crate) verifier: Arc<TokenVerifier>,
     pub(crate) key: TokenKey,
     pub(crate) limit: Role,
@@ -182,8 +182,8 @@ pub(crate) struct Caller {
     pub(crate) person: Option<String>,
     /// The role of the caller, before the limit of this host. `None` if the caller may do nothing.
     pub(crate) granted: Option<Role>,
-    /// The address of the client, if it is a stranger.
-    stranger: Option<IpAddr>,
+    /// The address of the client, if it is untrusted.
+    untrusted_address: Option<IpAddr>,
     /// Address of the client according to the peer that has forwarded the request.
     forwarded_for: Option<IpAddr>,
     /// Role of the token according to the peer that has forwarded the request, see [`ROLE_HEADER`].
@@ -218,11 +218,11 @@ impl Caller {
     pub(crate) fn new(auth: &Auth, request: &Parts, identity: Identity) -> Self {
         let source = Source::of(&request.extensions).clone();
         let client = source.client(&auth.server.proxies, &request.headers);
-        let stranger = auth.server.stranger(request);
+        let untrusted_address = auth.server.untrusted_address(request);
         let granted = match &identity {
             Identity::Root => Some(Role::Host),
             Identity::Token(verified) => Some(verified.claims.role),
-            Identity::Nobody => anonymous_role(auth, &source).filter(|_| stranger.is_none()),
+            Identity::Nobody => anonymous_role(auth, &source).filter(|_| untrusted_address.is_none()),
         };
         let person = match &identity {
             Identity::Root => request.headers.get(PERSON_HEADER).and_then(|name| name.to_str().ok()),
@@ -235,7 +235,17 @@ impl Caller {
         let forwarded_for = by_peer(CLIENT_HEADER).and_then(|address| address.parse().ok());
         let forwarded_role = by_peer(ROLE_HEADER).and_then(|role| role.parse().ok());
         let forwarded_operator = by_peer(OPERATOR_HEADER).and_then(|key| HEXLOWER.decode(key.as_bytes()).ok());
-        Self { source, client, identity, person, granted, stranger, forwarded_for, forwarded_role, forwarded_operator }
+        Self {
+            source,
+            client,
+            identity,
+            person,
+            granted,
+            untrusted_address,
+            forwarded_for,
+            forwarded_role,
+            forwarded_operator,
+        }
     }
 
     /// The role of the caller on this host.
@@ -245,8 +255,8 @@ impl Caller {
 
     /// Checks that the caller has the role `needed` on this host.
     pub(crate) fn check_role(&self, auth: &Auth, needed: Role) -> Result<(), AccessError> {
-        if let (None, Some(stranger)) = (self.granted, self.stranger) {
-            return Err(AccessError::Stranger(stranger));
+        if let (None, Some(untrusted_address)) = (self.granted, self.untrusted_address) {
+            return Err(AccessError::Untrusted(untrusted_address));
         }
         check_limit(auth, needed)?;
         self.check_granted(auth, needed)
@@ -460,7 +470,7 @@ mod tests {
             identity: Identity::Token(VerifiedToken { claims, authority, form: TokenForm::Direct }),
             person: person.map(str::to_owned),
             granted: Some(Role::View),
-            stranger: None,
+            untrusted_address: None,
             forwarded_for: None,
             forwarded_role: None,
             forwarded_operator: None,

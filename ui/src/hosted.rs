@@ -5,7 +5,7 @@
 //!                  finds the tenant                     └─ token of this tenant ──▶ TenantSite: the routes of a peer
 //! ```
 //!
-//! Each [`TenantSite`] has the whole state of a server for itself: cluster, caches, live views and limits. The [`Front`] has no
+//! Each [`TenantSite`] has the whole state of a server for itself: cluster, caches, live views and limits. The [`Gateway`] has no
 //! cluster. So no handler can reach the data of a second tenant.
 
 mod invitation;
@@ -61,7 +61,7 @@ const IDLE_MAX: Duration = Duration::from_secs(75);
 const GUESSING_PAUSE: Duration = Duration::from_secs(1);
 
 /// Accepts the connections of all tenants, and responds to everything that needs no tenant.
-pub struct Front {
+pub struct Gateway {
     /// A server without hosts, which accepts no token.
     public: Features,
     public_routes: Router,
@@ -80,8 +80,8 @@ pub struct Sender {
     pub is_private: bool,
 }
 
-impl Front {
-    /// Creates a front that ends when `stop` is cancelled.
+impl Gateway {
+    /// Creates a gateway that ends when `stop` is cancelled.
     ///
     /// # Errors
     /// If the certificate cannot be used.
@@ -105,7 +105,7 @@ impl Front {
         Ok(Self { public, public_routes, tls, requests })
     }
 
-    /// Passes all requests to `routes` until the front is stopped. `from_processes` are authenticated connections of other processes
+    /// Passes all requests to `routes` until the gateway is stopped. `from_processes` are authenticated connections of other processes
     /// of the service. They count as a trusted proxy.
     pub async fn serve(
         &self,
@@ -136,13 +136,13 @@ impl Front {
         serve::finish(&self.public.server).await;
     }
 
-    /// A permit for work that a stranger at this address has started without a request. `None` if the limit is reached.
+    /// A permit for work that an untrusted client at this address has started without a request. `None` if the limit is reached.
     #[must_use]
     pub fn permit(&self, address: IpAddr) -> Option<RequestPermit> {
         self.requests.take(Client::at(address))
     }
 
-    /// The sender of a request that [`Front::serve`] has accepted.
+    /// The sender of a request that [`Gateway::serve`] has accepted.
     #[must_use]
     pub fn sender(&self, request: &Request) -> Sender {
         let source = Source::of(request.extensions());
@@ -155,7 +155,7 @@ impl Front {
         }
     }
 
-    /// Whether a path below a tenant is one of those for [`Front::sign_in`].
+    /// Whether a path below a tenant is one of those for [`Gateway::sign_in`].
     #[must_use]
     pub fn is_sign_in(path: &str) -> bool {
         path.starts_with("/api/sign-in")

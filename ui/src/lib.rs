@@ -30,7 +30,7 @@
 //! other peers ──┘                               └─ other hosts ─▶ PeerStreams
 //! ```
 //!
-//! On a host, [`serve`] runs in the front, which leaves tokens and controls to [`serve_core`].
+//! On a host, [`serve`] runs in the sandboxed process, which leaves tokens and controls to [`serve_privileged`].
 //!
 //! Everything that clients can use up has a limit: connections, WebSockets, live views, cached views, concurrent renders,
 //! responses and unsent messages. Clients share the limits on connections, WebSockets, live views and responses fairly
@@ -69,7 +69,7 @@ use server::{MapHosts, ServerLimits};
 
 pub use api::peers::MeshReport;
 pub use app::config::Controls;
-pub use app::core_server::serve_core;
+pub use app::privileged_server::serve_privileged;
 pub use app::serve::{Listeners, serve};
 pub use auth::audit::AuditLog;
 pub use auth::identity_provider::{Fetch, IdentityProvider};
@@ -116,7 +116,7 @@ pub struct Access {
     pub embed_origins: Vec<EmbedOrigin>,
     /// The clients that need a token in spite of [`Controls::view_without_login`].
     #[serde(skip)]
-    pub strangers: limits::Strangers,
+    pub untrusted: limits::UntrustedAddresses,
 }
 
 /// The data that the server shows: the peer, its cluster and the mesh.
@@ -128,7 +128,7 @@ pub struct App {
     registry: Registry,
     access: Access,
     controls: Controls,
-    core: Option<http::other_process::OtherProcess>,
+    privileged: Option<http::other_process::OtherProcess>,
     sign_in_issuer: Option<IssuerUrl>,
     assignments: watch::Sender<std::collections::BTreeSet<topology::ClusterId>>,
     aggregated_addresses: watch::Receiver<Arc<AggregatedAddresses>>,
@@ -170,7 +170,7 @@ impl App {
             aggregated_addresses,
             check_results: watch::channel(Arc::default()).1,
             fetched_metrics: None,
-            core: None,
+            privileged: None,
             sign_in_issuer: None,
             viewed_at: watch::Sender::default(),
             leave_asked_at: watch::Sender::default(),
@@ -185,9 +185,9 @@ impl App {
         }
     }
 
-    /// Creates the app for [`serve_core`]. It has no map.
+    /// Creates the app for [`serve_privileged`]. It has no map.
     #[must_use]
-    pub fn of_core(about: PeerAbout, access: Access, controls: Controls) -> Self {
+    pub fn of_privileged(about: PeerAbout, access: Access, controls: Controls) -> Self {
         Self::new(
             about,
             watch::Sender::default().subscribe(),
@@ -261,7 +261,7 @@ impl App {
         Self { map_hosts: MapHosts::Demo, demo_past, ..self }
     }
 
-    /// For a front: names the provider at which its core signs people in, so that the page may renew a session in a frame.
+    /// For a sandboxed process: names the provider at which its privileged process signs people in, so that the page may renew a session in a frame.
     #[must_use]
     pub fn signing_in_at(self, sign_in_issuer: Option<IssuerUrl>) -> Self {
         Self { sign_in_issuer, ..self }

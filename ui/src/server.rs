@@ -130,7 +130,7 @@ pub(crate) struct Server {
     /// `None` if the peer has no certificate.
     pub(crate) https: Option<Https>,
     pub(crate) proxies: TrustedProxies,
-    pub(crate) strangers: limits::Strangers,
+    pub(crate) untrusted: limits::UntrustedAddresses,
     /// Connections, WebSockets and tasks of live views. The server waits for them at shutdown.
     pub(crate) tasks: TaskTracker,
     pub(crate) stop: CancellationToken,
@@ -151,14 +151,14 @@ impl Server {
         name.unwrap_or(&self.about.hostname).clone()
     }
 
-    /// The address of the client of a request, if it is a stranger. The mesh has already checked the address of a peer.
-    pub(crate) fn stranger(&self, request: &Parts) -> Option<IpAddr> {
-        if let Some(Relayed { stranger, .. }) = request.extensions.get() {
-            return *stranger;
+    /// The address of the client of a request, if it is untrusted. The mesh has already checked the address of a peer.
+    pub(crate) fn untrusted_address(&self, request: &Parts) -> Option<IpAddr> {
+        if let Some(Relayed { untrusted_address, .. }) = request.extensions.get() {
+            return *untrusted_address;
         }
         let Source::Network { address, .. } = Source::of(&request.extensions) else { return None };
         let client = self.proxies.client_address(*address, &request.headers);
-        self.strangers.contains(client).then_some(client)
+        self.untrusted.contains(client).then_some(client)
     }
 
     /// Whether another host has the name of this one.

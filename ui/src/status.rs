@@ -97,7 +97,7 @@ async fn peers(State(api): State<Arc<StatusApi>>, headers: HeaderMap) -> Respons
 /// Responds while the peer works.
 #[utoipa::path(get, path = "/healthz", responses((status = 200, body = Health)))]
 async fn health(State(api): State<Arc<StatusApi>>, request: Parts) -> Json<Health> {
-    let cluster = api.server.stranger(&request).is_none().then(|| api.server.cluster.borrow().clone());
+    let cluster = api.server.untrusted_address(&request).is_none().then(|| api.server.cluster.borrow().clone());
     let (cluster_version, hosts) = cluster.map(|cluster| (cluster.version(), cluster.hosts().len())).unzip();
     Json(Health { status: "ok".to_owned(), cluster_version, hosts })
 }

@@ -19,7 +19,7 @@ pub struct Usage {
 }
 
 impl Usage {
-    /// Reads the current values of a process, together with its front if it is a peer. The pages of the program that both use count once.
+    /// Reads the current values of a process, together with its sandboxed process if it is a peer. The pages of the program that both use count once.
     ///
     /// # Panics
     /// If the process has ended.
@@ -33,9 +33,9 @@ impl Usage {
             cpu: Duration::from_millis(ticks(&read("stat")) * 1000 / TICKS_PER_SECOND),
             resident_bytes: bytes(&status, "VmRSS:"),
         };
-        let Some(front) = testkit::peers::peer::front_of(pid) else { return own };
-        let other = Self::of(front);
-        let shared = shared_bytes(pid, front);
+        let Some(sandboxed) = testkit::peers::peer::sandboxed_of(pid) else { return own };
+        let other = Self::of(sandboxed);
+        let shared = shared_bytes(pid, sandboxed);
         Self { cpu: own.cpu + other.cpu, resident_bytes: own.resident_bytes + other.resident_bytes - shared }
     }
 }

@@ -1,4 +1,4 @@
-//! Answers the requests of a judge for logs from all lines that a recording has, so that the judge can ask at other times than in the lab.
+//! Answers the requests of a detector for logs from all lines that a recording has, so that the detector can ask at other times than in the lab.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

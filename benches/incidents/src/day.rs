@@ -4,7 +4,7 @@
 use std::process::ExitCode;
 
 use anyhow::Result;
-use diagnosis::Judge;
+use diagnosis::Detector;
 use diagnosis::recording::Round;
 use rayon::prelude::*;
 use topology::Timestamp;
@@ -86,7 +86,7 @@ fn lengthened(recording: &Recording) -> Recording {
         let times = std::iter::successors(Some(last.at.0), |at| {
             let age = at.saturating_sub(mended.0);
             let is_close = age < CLOSE_LOOK_MS || (RESTART_AFTER_MS..RESTART_AFTER_MS + CLOSE_LOOK_MS).contains(&age);
-            (age < DAY_MS).then(|| at + if is_close { Judge::INTERVAL.as_millis() as u64 } else { LONG_ROUND_MS })
+            (age < DAY_MS).then(|| at + if is_close { Detector::INTERVAL.as_millis() as u64 } else { LONG_ROUND_MS })
         });
         rounds.extend(times.skip(1).map(|at| Round {
             peer: last.peer.clone(),

@@ -10,7 +10,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use anyhow::Result;
-use diagnosis::{Judge, Moment, Tracker, diagnose};
+use diagnosis::{Detector, Moment, Tracker, diagnose};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
@@ -123,7 +123,7 @@ impl Corpus {
             writer.apply(host, own.map(|(_, fact)| FactChange::put(fact.clone())));
         }
         let mut views = ViewKind::ALL.map(|kind| View::new(kind, any_options(kind, &mut random)));
-        let mut judge = Judge::new(self.hosts[0].clone(), Timing::REAL);
+        let mut detector = Detector::new(self.hosts[0].clone(), Timing::REAL);
         let mut tracker = Tracker::default();
         let mut seconds = 0;
         for _ in 0..ROUNDS {
@@ -134,7 +134,7 @@ impl Corpus {
             let now = Moment { uptime: Duration::from_secs(seconds), at: Timestamp(self.start.0 + 1000 * seconds) };
             writer.set_time(now.at);
             let cluster = writer.cluster();
-            judge.round(now, &cluster, &[], &diagnosis::LogFindings::default());
+            detector.round(now, &cluster, &[], &diagnosis::LogFindings::default());
             tracker.observe(now, &cluster, &diagnose(&cluster), &diagnosis::Silences::new(&cluster, Vec::new()));
             serialize(&tracker.saved());
             views[random.random_range(0..ViewKind::ALL.len())].update(&cluster);

@@ -1,11 +1,11 @@
-//! Runs the judges of all peers, the diagnosis and the tracker on a recording.
+//! Runs the detectors of all peers, the diagnosis and the tracker on a recording.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
 use std::time::Duration;
 
 use diagnosis::recording::Round;
-use diagnosis::{Judge, LogJudge, Moment, Phase, Problem, Severity, Silences, Tracker, diagnose};
+use diagnosis::{Detector, LogDetector, Moment, Phase, Problem, Severity, Silences, Tracker, diagnose};
 use topology::cluster::ClusterWriter;
 use topology::model::fact::Fact;
 use topology::model::graph::FactChange;
@@ -51,15 +51,15 @@ impl Outcome {
 
 struct Peer {
     id: HostId,
-    judge: Judge,
-    log_judge: LogJudge,
+    detector: Detector,
+    log_detector: LogDetector,
     started_at: Timestamp,
     last_round_at: Timestamp,
     logs: Archive,
     cluster: ClusterWriter,
-    /// The results of its judge.
+    /// The results of its detector.
     published: BTreeMap<FactKey, Fact>,
-    /// The results of the other judges that are on their way: when they arrive, and where they come from.
+    /// The results of the other detectors that are on their way: when they arrive, and where they come from.
     inbox: VecDeque<(Timestamp, HostId, Vec<FactChange>)>,
 }
 
@@ -97,10 +97,10 @@ pub(crate) fn run_with_restart(recording: &Recording, variant: Variant, restart_
         round.apply(&mut peer.cluster);
         let cluster = peer.receive(now.at);
         let logs =
-            Vec::from_iter(peer.log_judge.requests().iter().filter_map(|request| peer.logs.read(request, now.at)));
-        let interest = peer.judge.round(now, &cluster, &round.signals, &peer.log_judge.take(now, &logs));
+            Vec::from_iter(peer.log_detector.requests().iter().filter_map(|request| peer.logs.read(request, now.at)));
+        let interest = peer.detector.round(now, &cluster, &round.signals, &peer.log_detector.take(now, &logs));
         if let Some(host) = cluster.host(&peer.id) {
-            peer.log_judge.plan(now, &Timing::REAL, &host.graph, &interest);
+            peer.log_detector.plan(now, &Timing::REAL, &host.graph, &interest);
         }
         let changes = peer.publish();
         for other in peers.iter_mut().filter(|other| other.id != round.peer && !changes.is_empty()) {
@@ -143,11 +143,11 @@ pub(crate) fn run_with_restart(recording: &Recording, variant: Variant, restart_
 impl Peer {
     fn new(rounds: &[Round]) -> Self {
         let id = rounds[0].peer.clone();
-        let judge = Judge::new(id.clone(), Timing::REAL);
+        let detector = Detector::new(id.clone(), Timing::REAL);
         Self {
             id,
-            judge,
-            log_judge: LogJudge::default(),
+            detector,
+            log_detector: LogDetector::default(),
             started_at: rounds[0].at,
             last_round_at: rounds[0].at,
             logs: Archive::of(rounds),
@@ -158,13 +158,13 @@ impl Peer {
     }
 
     fn restart(&mut self, round: &Round) {
-        self.judge = self.judge.restarted(self.last_round_at..round.at);
-        self.log_judge = self.log_judge.restarted();
+        self.detector = self.detector.restarted(self.last_round_at..round.at);
+        self.log_detector = self.log_detector.restarted();
         if round.is_first {
             self.started_at = round.at;
             self.published.clear();
         } else {
-            // The facts are there at once. But a real judge never sees them at the uptime 0, which it gives to all that it restores.
+            // The facts are there at once. But a real detector never sees them at the uptime 0, which it gives to all that it restores.
             self.started_at = Timestamp(round.at.0 - 1);
         }
     }
@@ -181,9 +181,9 @@ impl Peer {
         self.cluster.cluster()
     }
 
-    /// Applies the new results of its judge to its own cluster, and returns them.
+    /// Applies the new results of its detector to its own cluster, and returns them.
     fn publish(&mut self) -> Vec<FactChange> {
-        let new = self.judge.facts().map(|fact| (fact.key(), fact)).collect();
+        let new = self.detector.facts().map(|fact| (fact.key(), fact)).collect();
         let old = std::mem::replace(&mut self.published, new);
         let removed = old.keys().filter(|key| !self.published.contains_key(key)).cloned().map(FactChange::Remove);
         let changed = self
@@ -200,7 +200,7 @@ impl Peer {
 /// Adds what a reader with the role `logs` gets from the hosts.
 fn add_quotes(problem: &mut Problem, peers: &[Peer]) {
     for log in &problem.logs.clone() {
-        let mut quotes = peers.iter().filter(|peer| peer.id == log.host).flat_map(|peer| peer.log_judge.quotes());
+        let mut quotes = peers.iter().filter(|peer| peer.id == log.host).flat_map(|peer| peer.log_detector.quotes());
         if let Some(quote) = quotes.find(|quote| quote.is_called(log.container.as_str(), log.quote)) {
             problem.add_quotes(log, &quote.messages);
         }

@@ -24,7 +24,7 @@ pub(crate) fn check(recorded: impl Iterator<Item = Problem>) {
             "is_gross": true, "is_from_start": false, "has_good_replica": false,
         });
         let problem = problems_of(vec![symptom(1, json!({ "degraded": requests }))]).remove(0);
-        sentences.entry(error.class()).or_default().insert(Basis::DeepestHarm, problem.summary);
+        sentences.entry(error.class()).or_default().insert(Basis::DeepestImpact, problem.summary);
     }
     let lines = Kind::ALL.iter().map(|kind| {
         let all = sentences

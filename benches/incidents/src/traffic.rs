@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use diagnosis::Judge;
+use diagnosis::Detector;
 use diagnosis::recording::Round;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -23,7 +23,7 @@ const SLOW_MICROS: u64 = 500_000;
 /// Keeps the requests and connections of one round in ten, at the same times on all hosts. So they come in bursts that pass through the
 /// whole application, as those of a single visitor do.
 pub(crate) fn thin_out(round: &mut Round) {
-    let number = round.at.0 / Judge::INTERVAL.as_millis() as u64;
+    let number = round.at.0 / Detector::INTERVAL.as_millis() as u64;
     let factor = u64::from(FACTOR);
     let is_visit = ChaCha8Rng::seed_from_u64(number / factor).random_range(0..factor) == number % factor;
     round.signals.retain_mut(|signal| match signal {
@@ -63,7 +63,7 @@ pub(crate) fn lose_samples(round: &mut Round) {
     }
 }
 
-/// The highest number of failed visits during the outage, on any port that had none before. This does not use the judge.
+/// The highest number of failed visits during the outage, on any port that had none before. This does not use the detector.
 pub(crate) fn failed_visits(recording: &Recording) -> usize {
     let Times { broken, mended } = recording.times;
     let mut visits = BTreeMap::<_, Vec<Timestamp>>::new();

@@ -84,7 +84,7 @@ impl Variant {
         Self::LostSamples,
     ];
 
-    /// Whether the judges see other evidence than in the lab, so that they may fairly come to another result.
+    /// Whether the detectors see other evidence than in the lab, so that they may fairly come to another result.
     pub(crate) fn changes_evidence(self) -> bool {
         matches!(self, Self::FewRequests | Self::ManyRequests | Self::LostSamples)
     }

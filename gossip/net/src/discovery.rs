@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use limits::Strangers;
+use limits::UntrustedAddresses;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -89,12 +89,12 @@ pub async fn look_up_once(config: &Config) -> Vec<LookupStatus> {
 /// If the receiver is slow, the lookups wait for it. If the receiver is
 /// dropped, the lookups of a name end when they next find addresses.
 ///
-/// The addresses of [`Config::peers`] become exceptions of `strangers` before they are sent.
+/// The addresses of [`Config::peers`] become exceptions of `untrusted` before they are sent.
 ///
 /// `status` lists all names as soon as this function returns, so no reader takes this peer for one that seeks no others.
 pub fn run(
     config: Config,
-    strangers: Strangers,
+    untrusted: UntrustedAddresses,
     found: mpsc::Sender<Vec<SocketAddr>>,
     view: watch::Receiver<MeshAddresses>,
     status: watch::Sender<DiscoveryStatus>,
@@ -103,7 +103,7 @@ pub fn run(
     let targets = lookup::targets(&config);
     status.send_replace(DiscoveryStatus { names: lookup::pending(&targets), ..DiscoveryStatus::default() });
     async move {
-        let look_up = stop.run_until_cancelled(lookup::follow_all(&targets, &strangers, &found, &status, &view));
+        let look_up = stop.run_until_cancelled(lookup::follow_all(&targets, &untrusted, &found, &status, &view));
         let register = async {
             if let Some(dns) = &config.dns
                 && let Some(key) = &dns.update_key

@@ -50,7 +50,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use libp2p_identity::Keypair;
-use limits::Strangers;
+use limits::UntrustedAddresses;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -89,7 +89,7 @@ pub struct Config {
     /// The secret of a closed mesh. `None` means an open mesh.
     pub secret: Option<ClusterSecret>,
     /// The addresses that are neither accepted nor dialled, for links and for requests.
-    pub strangers: Strangers,
+    pub untrusted: UntrustedAddresses,
     /// Maximum number of neighbours, whichever side dialled. Further connections are denied.
     pub links_max: usize,
     /// Describes this program and its host for people. libp2p's identify protocol sends it, so even an incompatible peer can show it.
@@ -121,7 +121,7 @@ impl Config {
             keypair,
             listen: Vec::new(),
             secret: None,
-            strangers: Strangers::default(),
+            untrusted: UntrustedAddresses::default(),
             links_max: 64,
             agent: concat!("scope/", env!("CARGO_PKG_VERSION")).to_owned(),
             ping_interval: Duration::from_secs(60),
@@ -234,11 +234,11 @@ pub enum NetworkEvent {
         /// Why the dial failed.
         reason: DialError,
     },
-    /// A remote host has dialled this peer, but is a stranger or has another secret. Reported at most once a minute for each address.
+    /// A remote host has dialled this peer, but is untrusted or has another secret. Reported at most once a minute for each address.
     HandshakeFailed {
         /// Address of the remote host.
         address: SocketAddr,
-        /// [`DialError::Stranger`] or [`DialError::Secret`].
+        /// [`DialError::Untrusted`] or [`DialError::Secret`].
         reason: DialError,
     },
     /// Another run with the key of this peer has responded to a dial, or has dialled this peer.
@@ -313,7 +313,7 @@ pub async fn start(config: Config, shutdown: CancellationToken) -> Result<SwarmH
     let peer = PeerId::try_from(config.keypair.public())?;
     let stop_requests = shutdown.child_token();
     let (addresses_out, addresses) = watch::channel(Vec::new());
-    let paths = Paths::new(config.strangers.clone());
+    let paths = Paths::new(config.untrusted.clone());
     let RequestParts { service, acceptor, opener: requests, incoming: incoming_requests } =
         RequestService::create(&config, peer, addresses.clone(), paths.clone(), stop_requests.clone())?;
     let mut swarm = behaviour::swarm(&config, acceptor, paths.clone())?;

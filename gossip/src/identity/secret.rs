@@ -32,7 +32,7 @@ pub use operator_key::{OperatorKey, OperatorKeyError};
 pub use operator_public_key::{OperatorPublicKey, OperatorPublicKeyError};
 pub use text_form::TextFormError;
 
-/// Length of the shared part of a secret: 256 bits of entropy. One failed handshake gives a stranger enough data to
+/// Length of the shared part of a secret: 256 bits of entropy. One failed handshake gives an attacker enough data to
 /// test guesses offline. So the secret must be random. A password that a person can remember could be guessed.
 const SECRET_BYTES: usize = 32;
 
@@ -118,7 +118,7 @@ pub enum ClusterSecretError {
     /// The prefix is missing. The text is probably a password that a person chose.
     #[error(
         "the secret does not begin with {PREFIX:?} or a later version: passwords are not accepted, because \
-         strangers could guess them unnoticed; create a secret with `scope secret new`"
+         attackers could guess them unnoticed; create a secret with `scope secret new`"
     )]
     Prefix,
     /// The text has several secrets that cannot overlap.

@@ -36,7 +36,7 @@ impl PeerSource {
 /// because a new peer may learn of the whole mesh from one neighbour, and all these facts then count for this neighbour.
 /// 500 hosts with many containers take about 300 MB, and `scope` has 512 MiB for the facts of all hosts.
 ///
-/// A star reserves no share for other addresses. It has no strangers, and all its publishers may have one address.
+/// A star reserves no share for other addresses. It has no untrusted addresses, and all its publishers may have one address.
 pub(super) fn host_bytes_max(role: Role, bytes_max: usize) -> usize {
     if role == Role::Member { bytes_max / 4 * 3 } else { bytes_max }
 }

@@ -61,7 +61,7 @@ pub struct LookUp {
 pub struct Outcome {
     pub(crate) key: String,
     pub(crate) route: Option<Route>,
-    /// The step that has failed. The status is judged later.
+    /// The step that has failed. The status is evaluated later.
     pub(crate) failure: Option<CheckFailure>,
     pub(crate) address: Option<SocketAddr>,
     /// `None` unless it is for the name in the URL.
@@ -83,13 +83,13 @@ impl Call {
     }
 
     pub(crate) fn next_attempt(&self, earlier: &[Outcome]) -> Option<&Attempt> {
-        self.attempts.get(earlier.len()).filter(|_| earlier.iter().all(|outcome| outcome.doubt() > 0))
+        self.attempts.get(earlier.len()).filter(|_| earlier.iter().all(|outcome| outcome.severity() > 0))
     }
 
     /// A call without attempts has no listener to connect to.
     pub(crate) fn best_of(self, outcomes: Vec<Outcome>) -> Outcome {
         let refused = || Outcome { failure: Some(CheckFailure::Refused), ..Outcome::default() };
-        Outcome { key: self.key, ..outcomes.into_iter().min_by_key(Outcome::doubt).unwrap_or_else(refused) }
+        Outcome { key: self.key, ..outcomes.into_iter().min_by_key(Outcome::severity).unwrap_or_else(refused) }
     }
 }
 
@@ -108,7 +108,7 @@ impl LookUp {
 
 impl Outcome {
     /// Grows with the chance that the route does not lead to the site. A proxy redirects to HTTPS without asking the workload.
-    fn doubt(&self) -> u8 {
+    fn severity(&self) -> u8 {
         match self.status {
             Some(_) if self.is_redirect_to_https => 4,
             None if self.failure == Some(CheckFailure::Timeout) => 1,

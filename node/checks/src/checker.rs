@@ -18,7 +18,7 @@ use crate::CheckConfig;
 use crate::assignment::{FirstFailures, share_of};
 use crate::call::{Call, LookUp, Outcome};
 use crate::discovery::{Absence, Discovery, HttpPorts, Route, Target};
-use crate::entrances::Entrance;
+use crate::listeners::ReachableListener;
 use crate::monitor::{LookUpStage, Monitor, RARE_INTERVALS, is_rejection};
 
 /// Maximum number of checks in progress, and of those that begin in one round.
@@ -59,7 +59,7 @@ pub struct Checker {
     /// The keys of the checks in progress, each with whether it may be rejected.
     calls: BTreeMap<String, bool>,
     /// The names of the workloads whose traffic looked bad in the last facts.
-    doubted: BTreeSet<String>,
+    suspects: BTreeSet<String>,
     is_full: bool,
     lacks_room_for_shared: bool,
 }
@@ -93,7 +93,7 @@ impl Checker {
             finds_sites: config.finds_sites,
             saved,
             calls: BTreeMap::new(),
-            doubted: BTreeSet::new(),
+            suspects: BTreeSet::new(),
             is_full: false,
             lacks_room_for_shared: false,
         }
@@ -148,16 +148,16 @@ impl Checker {
         if host.has_complete_facts() {
             self.take_shared_checks(host, cluster, watched, now.at);
         }
-        let entrances = Entrance::all(&host.graph);
+        let listeners = ReachableListener::all(&host.graph);
         for monitor in self.saved.monitors.values_mut().filter(|monitor| monitor.look_up == LookUpStage::Done) {
-            locate(monitor, cluster, &host.graph, &entrances);
+            locate(monitor, cluster, &host.graph, &listeners);
             monitor.resume(now, &self.timing);
         }
         if self.finds_sites {
             self.saved.ports.follow(host, now.at);
             let mut choices = watched.sites_on(&self.own);
             choices.retain(|_, _| host.graph.monitoring.shared_checks != SharedChecks::Refused);
-            let discovery = Discovery::of(cluster, &host.graph, &entrances, &choices, &self.saved, now.at, self.timing);
+            let discovery = Discovery::of(cluster, &host.graph, &listeners, &choices, &self.saved, now.at, self.timing);
             self.add_sites(&discovery, now.at);
             let backends = discovery.backends(host);
             for monitor in self.saved.monitors.values_mut() {
@@ -169,10 +169,10 @@ impl Checker {
                 .retain(|place, it| it.site.is_given() || update(it, place, &discovery, now, &self.timing));
         }
         if !self.saved.monitors.is_empty() {
-            let old = std::mem::replace(&mut self.doubted, doubted_workloads(host));
-            (&self.doubted - &old).iter().for_each(|name| self.doubt(name, now.uptime));
+            let old = std::mem::replace(&mut self.suspects, suspect_workloads(host));
+            (&self.suspects - &old).iter().for_each(|name| self.recheck(name, now.uptime));
         }
-        self.connections(cluster, &host.graph, &entrances)
+        self.connections(cluster, &host.graph, &listeners)
     }
 
     /// Begins the checks that are due. Pass the outcome of each one to [`Self::finish`].
@@ -209,7 +209,7 @@ impl Checker {
         // The other sites of a proxy show whether the proxy is the cause.
         if was_up && monitor.site.is_failing() {
             let front = monitor.site.front();
-            self.doubt(&front.name, now.uptime);
+            self.recheck(&front.name, now.uptime);
         }
     }
 
@@ -218,7 +218,7 @@ impl Checker {
         self.saved.monitors.values().map(|monitor| &monitor.site)
     }
 
-    /// The figures that stay on this host.
+    /// The metrics that stay on this host.
     #[must_use]
     pub fn results(&self) -> CheckResults {
         self.saved.monitors.values().map(|monitor| (monitor.site.key(), monitor.history.clone())).collect()
@@ -281,16 +281,16 @@ impl Checker {
     }
 
     /// Checks the found sites of a workload or a proxy at once.
-    fn doubt(&mut self, name: &str, now: Duration) {
+    fn recheck(&mut self, name: &str, now: Duration) {
         for monitor in self.saved.monitors.values_mut().filter(|monitor| !monitor.site.is_given()) {
             if monitor.site.workload.iter().chain(&monitor.site.proxy).any(|server| server.name == name) {
-                monitor.doubt(now, &self.timing);
+                monitor.recheck(now, &self.timing);
             }
         }
     }
 
     /// A server sees only the address of a check. If a real client has the same one, its connections must stay visible.
-    fn connections(&self, cluster: &Cluster, own: &HostGraph, entrances: &[Entrance<'_>]) -> CheckConnections {
+    fn connections(&self, cluster: &Cluster, own: &HostGraph, listeners: &[ReachableListener<'_>]) -> CheckConnections {
         let routes = self.saved.monitors.values().flat_map(|monitor| &monitor.routes);
         let mut connections = CheckConnections::default();
         if let Some(netns) = own.host.netns {
@@ -305,12 +305,12 @@ impl Checker {
                 graph.checked_sites().filter_map(|site| site.address).filter(|it| is_own || !it.ip().is_loopback());
             let found = is_own.then(|| routes.clone().map(|route| route.address)).into_iter().flatten();
             for address in BTreeSet::from_iter(given.chain(found)) {
-                if let Some(entrance) = entrances.iter().find(|entrance| entrance.is_at(own, address))
+                if let Some(reachable) = listeners.iter().find(|reachable| reachable.is_at(own, address))
                     && !has_client_of(graph, address, is_own)
                 {
                     sources(graph, address.ip())
                         .into_iter()
-                        .for_each(|source| connections.add(entrance.listener, source));
+                        .for_each(|source| connections.add(reachable.listener, source));
                 }
             }
         }
@@ -378,7 +378,7 @@ fn is_left_over(site: &Site, target: &Target) -> bool {
 }
 
 /// Finds the workload behind the address of a given site. It stays known while it does not listen.
-fn locate(monitor: &mut Monitor, cluster: &Cluster, own: &HostGraph, entrances: &[Entrance<'_>]) {
+fn locate(monitor: &mut Monitor, cluster: &Cluster, own: &HostGraph, listeners: &[ReachableListener<'_>]) {
     let Some(address) = monitor.address else { return };
     // The same URL means another server on each host.
     if let Some(given) = monitor.given.as_ref().filter(|_| address.ip().is_loopback()) {
@@ -391,18 +391,18 @@ fn locate(monitor: &mut Monitor, cluster: &Cluster, own: &HostGraph, entrances: 
         monitor.site.workload = None;
     }
     let Some(HostEntry { graph, .. }) = owner else { return };
-    let entrances = if graph.peer == own.peer { entrances } else { &Entrance::all(graph) };
-    let entrance = entrances.iter().find(|entrance| entrance.is_at(graph, address));
-    monitor.site.workload = entrance.map(|entrance| entrance.server.clone()).or(monitor.site.workload.take());
+    let listeners = if graph.peer == own.peer { listeners } else { &ReachableListener::all(graph) };
+    let reachable = listeners.iter().find(|reachable| reachable.is_at(graph, address));
+    monitor.site.workload = reachable.map(|reachable| reachable.server.clone()).or(monitor.site.workload.take());
     // A published port on loopback leads through a forwarder, whose connections would be drawn.
-    let is_forwarded = |it: &&Entrance<'_>| {
+    let is_forwarded = |it: &&ReachableListener<'_>| {
         graph.peer == own.peer && address.ip().is_loopback() && Some(it.listener.key.netns) != own.host.netns
     };
-    monitor.routes = Vec::from_iter(entrance.filter(is_forwarded).map(|entrance| Route::to(entrance, false)));
+    monitor.routes = Vec::from_iter(reachable.filter(is_forwarded).map(|reachable| Route::to(reachable, false)));
 }
 
 /// The workloads that have just failed a request, and those at both ends of a symptom.
-fn doubted_workloads(host: &HostEntry) -> BTreeSet<String> {
+fn suspect_workloads(host: &HostEntry) -> BTreeSet<String> {
     let graph = &host.graph;
     let has_failed = |serial| host.metrics.requests(serial, 0).is_some_and(|requests| requests.recent.failures() > 0);
     let failed =

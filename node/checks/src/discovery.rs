@@ -24,7 +24,7 @@ use topology::model::workload::{is_job, is_monitor, is_one_off, pod_uid};
 use topology::{Cluster, ContainerId, Timestamp, Timing};
 
 use crate::SavedChecks;
-use crate::entrances::Entrance;
+use crate::listeners::ReachableListener;
 use crate::monitor::Monitor;
 use candidates::{Candidate, Choices, Preference, route_of};
 use ingresses::Ingresses;
@@ -81,7 +81,7 @@ pub(crate) struct HttpPorts(BTreeMap<String, (Timestamp, Timestamp)>);
 /// One look at the facts.
 pub(crate) struct Discovery<'a> {
     graph: &'a HostGraph,
-    entrances: &'a [Entrance<'a>],
+    listeners: &'a [ReachableListener<'a>],
     choices: &'a Choices,
     now: Timestamp,
     timing: Timing,
@@ -97,7 +97,7 @@ impl<'a> Discovery<'a> {
     pub(crate) fn of(
         cluster: &Cluster,
         graph: &'a HostGraph,
-        entrances: &'a [Entrance<'a>],
+        listeners: &'a [ReachableListener<'a>],
         choices: &'a Choices,
         saved: &SavedChecks,
         now: Timestamp,
@@ -108,13 +108,13 @@ impl<'a> Discovery<'a> {
             containers.entry(SymptomEndpoint::of_container(graph, container).name).or_default().push(container);
         }
         let (ingresses, candidates) = Ingresses::of(cluster, graph, choices, saved);
-        let labels = Labels::of(graph, entrances, choices, containers.values().flatten().copied());
+        let labels = Labels::of(graph, listeners, choices, containers.values().flatten().copied());
         let of_labels = labels.targets();
         let targets = candidates::targets(&candidates);
-        let mut discovery = Self { graph, entrances, choices, now, timing, containers, ingresses, labels, targets };
+        let mut discovery = Self { graph, listeners, choices, now, timing, containers, ingresses, labels, targets };
         discovery.add(of_labels);
-        discovery.add_listeners(|entrance| certified_urls(graph, entrance));
-        discovery.add_listeners(|entrance| saved.ports.url_of(entrance, timing).into_iter().collect());
+        discovery.add_listeners(|reachable| certified_urls(graph, reachable));
+        discovery.add_listeners(|reachable| saved.ports.url_of(reachable, timing).into_iter().collect());
         discovery.add_labels_without_url();
         discovery
     }
@@ -140,7 +140,7 @@ impl<'a> Discovery<'a> {
 
     /// Whether another workload now listens at the address of a route. A container loses its name while its runtime is down.
     pub(crate) fn is_taken_over(&self, route: &Route) -> bool {
-        let mut there = self.entrances.iter().filter(|entrance| entrance.is_at(self.graph, route.address));
+        let mut there = self.listeners.iter().filter(|reachable| reachable.is_at(self.graph, route.address));
         there.any(|it| it.server.name != route.server.name && it.server.container != route.server.container)
     }
 
@@ -150,7 +150,7 @@ impl<'a> Discovery<'a> {
             return self.ingresses.is_lasting(route);
         }
         self.graph.has_address(route.address.ip())
-            || self.entrances.iter().any(|entrance| entrance.address == route.address)
+            || self.listeners.iter().any(|reachable| reachable.address == route.address)
     }
 
     /// Whether a site that was checked can have lost its routes because its proxy has failed. Then its checks must go on.
@@ -241,8 +241,10 @@ impl<'a> Discovery<'a> {
 
     /// Whether the listener of a site is missing. Plain HTTP often moves to another port on purpose.
     fn has_closed(&self, workload: &SymptomEndpoint, site: &Site) -> bool {
-        let mut own = self.entrances.iter().filter(|entrance| entrance.server.name == workload.name);
-        !own.any(|entrance| site.certificate.as_ref().is_none_or(|certificate| entrance.has_port(&[certificate.port])))
+        let mut own = self.listeners.iter().filter(|reachable| reachable.server.name == workload.name);
+        !own.any(|reachable| {
+            site.certificate.as_ref().is_none_or(|certificate| reachable.has_port(&[certificate.port]))
+        })
     }
 
     fn replicas(&self, workload: &SymptomEndpoint) -> &[&'a Container] {
@@ -259,27 +261,27 @@ impl<'a> Discovery<'a> {
     }
 
     /// Adds the sites of the listeners whose workloads have none so far.
-    fn add_listeners(&mut self, urls_of: impl Fn(&Entrance<'_>) -> Vec<ProxyUrl>) {
+    fn add_listeners(&mut self, urls_of: impl Fn(&ReachableListener<'_>) -> Vec<ProxyUrl>) {
         let taken = &self.workloads_with_sites() | &self.labels.proxies;
         let mut candidates = Vec::new();
-        for entrance in self.entrances.iter().filter(|it| it.on_host.is_some() && !taken.contains(&it.server.name)) {
-            let urls = urls_of(entrance);
-            let Some(container) = entrance.container.filter(|_| !urls.is_empty()) else { continue };
-            if !speaks_for_itself(container) || is_exporter(container, entrance) {
+        for reachable in self.listeners.iter().filter(|it| it.on_host.is_some() && !taken.contains(&it.server.name)) {
+            let urls = urls_of(reachable);
+            let Some(container) = reachable.container.filter(|_| !urls.is_empty()) else { continue };
+            if !speaks_for_itself(container) || is_exporter(container, reachable) {
                 continue;
             }
-            let preference = Preference::of_container(container).unless_asleep(self.may_wake(entrance));
+            let preference = Preference::of_container(container).unless_asleep(self.may_wake(reachable));
             candidates.extend(urls.into_iter().map(|url| Candidate {
                 // A request to loopback needs the role `host`, and a path does not.
                 routes: match self.choices.get(&route_of(&url)) {
-                    Some(_) if !entrance.is_public() => Err(NotChecked::PrivatePort),
-                    _ => Ok(vec![Route::to(entrance, url.is_https)]),
+                    Some(_) if !reachable.is_public() => Err(NotChecked::PrivatePort),
+                    _ => Ok(vec![Route::to(reachable, url.is_https)]),
                 },
                 preference: preference.or_chosen(&url, self.choices),
                 url,
                 is_ready: has_started(container),
                 source: SiteSource::Listener,
-                workload: entrance.server.clone(),
+                workload: reachable.server.clone(),
             }));
         }
         self.add(candidates::targets(&candidates));
@@ -319,21 +321,21 @@ impl<'a> Discovery<'a> {
 
     /// Whether systemd starts the server for its first client, or it can be the proxy of a sleeping container. The labels of that
     /// container do not count while it is stopped, but the program that would wake it runs.
-    fn may_wake(&self, entrance: &Entrance<'_>) -> bool {
-        let mut owners = entrance.listener.owners.iter().filter_map(|id| self.graph.processes.get(id));
+    fn may_wake(&self, reachable: &ReachableListener<'_>) -> bool {
+        let mut owners = reachable.listener.owners.iter().filter_map(|id| self.graph.processes.get(id));
         let has_sleep_manager = || {
             let mut running = self.graph.containers.values().filter(|it| it.state == ContainerState::Running);
             running.any(|container| may_sleep(container))
                 || self.graph.processes.values().any(|process| names_sleep_manager(&process.name))
         };
         owners.any(|owner| owner.id.pid == 1 || owner.name.starts_with("systemd"))
-            || (is_web_server(entrance) && has_sleep_manager())
+            || (is_web_server(reachable) && has_sleep_manager())
     }
 }
 
 impl Route {
-    pub(crate) fn to(entrance: &Entrance<'_>, is_https: bool) -> Self {
-        Self { is_https, address: entrance.address, server: entrance.server.clone() }
+    pub(crate) fn to(reachable: &ReachableListener<'_>, is_https: bool) -> Self {
+        Self { is_https, address: reachable.address, server: reachable.server.clone() }
     }
 
     pub(crate) fn url(&self, place: &str) -> String {
@@ -373,18 +375,18 @@ impl HttpPorts {
         self.0.len() >= Site::PER_HOST_MAX
     }
 
-    fn url_of(&self, entrance: &Entrance<'_>, timing: Timing) -> Option<ProxyUrl> {
-        let (first, last) = self.0.get(&format!("{}:{}", entrance.server.name, entrance.listener.key.port))?;
+    fn url_of(&self, reachable: &ReachableListener<'_>, timing: Timing) -> Option<ProxyUrl> {
+        let (first, last) = self.0.get(&format!("{}:{}", reachable.server.name, reachable.listener.key.port))?;
         let has_lasted = first.seconds_until(*last) >= (LASTING_INTERVALS * timing.check_interval).as_secs();
-        ProxyUrl::new(false, &entrance.address.to_string(), "").filter(|_| has_lasted)
+        ProxyUrl::new(false, &reachable.address.to_string(), "").filter(|_| has_lasted)
     }
 }
 
 /// A URL for each name in the certificates of a web server, except for wildcards and placeholders.
-fn certified_urls(graph: &HostGraph, entrance: &Entrance<'_>) -> Vec<ProxyUrl> {
-    let Some(on_host) = entrance.on_host.filter(|_| is_web_server(entrance)) else { return Vec::new() };
-    let reports = graph.workloads.values().filter(|report| report.subject.name == entrance.server.name);
-    let own = reports.flat_map(|report| &report.certificates).filter(|it| it.port == entrance.listener.key.port);
+fn certified_urls(graph: &HostGraph, reachable: &ReachableListener<'_>) -> Vec<ProxyUrl> {
+    let Some(on_host) = reachable.on_host.filter(|_| is_web_server(reachable)) else { return Vec::new() };
+    let reports = graph.workloads.values().filter(|report| report.subject.name == reachable.server.name);
+    let own = reports.flat_map(|report| &report.certificates).filter(|it| it.port == reachable.listener.key.port);
     let names = own.flat_map(|certificate| certificate.other_names.iter().chain([&certificate.name]));
     let real = names.filter(|name| name.contains('.') && !name.ends_with(".traefik.default"));
     real.filter_map(|name| ProxyUrl::new(true, &format!("{name}:{}", on_host.port()), "")).collect()
@@ -408,12 +410,12 @@ fn names_sleep_manager(text: &str) -> bool {
     SLEEP_MANAGERS.iter().any(|manager| text.contains(manager))
 }
 
-fn is_web_server(entrance: &Entrance<'_>) -> bool {
-    entrance.has_port(&[443]) || WEB_SERVERS.contains(&program_name(entrance.process))
+fn is_web_server(reachable: &ReachableListener<'_>) -> bool {
+    reachable.has_port(&[443]) || WEB_SERVERS.contains(&program_name(reachable.process))
 }
 
-fn is_exporter(container: &Container, entrance: &Entrance<'_>) -> bool {
-    let names = [image_name(&container.image), program_name(entrance.process)];
+fn is_exporter(container: &Container, reachable: &ReachableListener<'_>) -> bool {
+    let names = [image_name(&container.image), program_name(reachable.process)];
     names.iter().any(|name| name.contains("exporter") || name.ends_with("cadvisor") || is_monitor(name))
 }
 

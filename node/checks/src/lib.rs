@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Anybody who builds an image writes its labels. So a label chooses only the name and the path in a request, while the address is always
-//! that of a listener of this host (`entrances`). The facts of other hosts never choose a URL, only who calls it. `discovery/candidates.rs` decides
+//! that of a listener of this host (`listeners`). The facts of other hosts never choose a URL, only who calls it. `discovery/candidates.rs` decides
 //! which path a site may be called at. Only `call` does IO.
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
@@ -16,7 +16,7 @@ mod assignment;
 mod call;
 mod checker;
 mod discovery;
-mod entrances;
+mod listeners;
 mod monitor;
 #[cfg(test)]
 mod tests;

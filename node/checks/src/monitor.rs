@@ -1,7 +1,7 @@
-//! Follows one site: judges the outcomes of its checks, and decides when the next one is due.
+//! Follows one site: evaluates the outcomes of its checks, and decides when the next one is due.
 //!
 //! ```text
-//! up ── a check fails ──▶ doubtful ── checks fail for longer than a restart takes ──▶ down ── two succeed ──▶ up
+//! up ── a check fails ──▶ pending ─── checks fail for longer than a restart takes ──▶ down ── two succeed ──▶ up
 //! ```
 
 use std::collections::BTreeMap;
@@ -58,7 +58,7 @@ pub(crate) struct Monitor {
     usual_status: Option<(u16, u32)>,
     /// The time of the last successful check.
     worked_at: Option<Timestamp>,
-    /// Whether it is doubtful only because the peer did not run. One failed check then continues its outage.
+    /// Whether it is pending only because the peer did not run. One failed check then continues its outage.
     #[serde(default)]
     was_down: bool,
     /// When its proxy has last called each workload. Without labels, nothing says which of them serves this site.
@@ -109,8 +109,8 @@ struct Schedule {
     began: Option<Moment>,
     /// The beginning of the last check that has ended.
     last: Option<Timestamp>,
-    /// Until then, a doubt causes no further check.
-    undoubted_until: Duration,
+    /// Until then, [`Monitor::recheck`] causes no further check.
+    no_recheck_until: Duration,
     /// The first of the failures in a row, and their number.
     failures: Option<(Moment, u32)>,
     successes: u32,
@@ -147,7 +147,7 @@ impl Monitor {
     pub(crate) fn restart(&mut self, now: Timestamp) {
         match self.site.state {
             SiteState::Down => {
-                self.site.state = SiteState::Doubtful;
+                self.site.state = SiteState::Pending;
                 self.was_down = true;
             }
             SiteState::Paused => {}
@@ -268,11 +268,11 @@ impl Monitor {
     }
 
     /// Lets the next check come at once, but at most once in an interval.
-    pub(crate) fn doubt(&mut self, now: Duration, timing: &Timing) {
+    pub(crate) fn recheck(&mut self, now: Duration, timing: &Timing) {
         let is_up = self.site.state == SiteState::Up;
-        if let Some(schedule) = self.schedule.as_mut().filter(|schedule| is_up && now >= schedule.undoubted_until) {
+        if let Some(schedule) = self.schedule.as_mut().filter(|schedule| is_up && now >= schedule.no_recheck_until) {
             schedule.due_at = schedule.due_at.min(now);
-            schedule.undoubted_until = now + timing.check_interval;
+            schedule.no_recheck_until = now + timing.check_interval;
         }
     }
 
@@ -285,7 +285,7 @@ impl Monitor {
     pub(crate) fn may_be_rejected(&self) -> bool {
         let is_first = !self.site.has_worked && self.site.failure.is_none();
         self.given.is_none()
-            && self.site.state != SiteState::Doubtful
+            && self.site.state != SiteState::Pending
             && (is_first || self.history.status.is_some_and(is_rejection))
     }
 
@@ -455,7 +455,7 @@ impl Monitor {
             return backoff.clamp(timing.check_interval, rarely);
         }
         if !self.site.is_failing() {
-            self.set_state(SiteState::Doubtful, self.started_at.filter(|_| !grace.is_zero()).unwrap_or(now.at));
+            self.set_state(SiteState::Pending, self.started_at.filter(|_| !grace.is_zero()).unwrap_or(now.at));
         }
         let has_lasted = *count >= FAILURES_MIN && now.uptime - first.uptime >= timing.requests_hold && grace.is_zero();
         if has_lasted || std::mem::take(&mut self.was_down) {
@@ -464,8 +464,8 @@ impl Monitor {
         let is_rejected = self.history.status.is_some_and(is_rejection);
         match self.site.state {
             // Retries during a start would look like harmed clients of the workload.
-            SiteState::Doubtful if !grace.is_zero() => grace.min(timing.check_interval),
-            SiteState::Doubtful if !is_rejected => backoff.min(timing.check_interval / 2),
+            SiteState::Pending if !grace.is_zero() => grace.min(timing.check_interval),
+            SiteState::Pending if !is_rejected => backoff.min(timing.check_interval / 2),
             SiteState::Down if is_rejected => rarely * 2 / 3,
             _ => timing.check_interval / 2,
         }

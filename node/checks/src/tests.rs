@@ -201,7 +201,7 @@ fn given_sites_do_not_wait_for_their_turn_before_the_first_check() {
 }
 
 #[test]
-fn a_status_is_judged_by_the_usual_one() {
+fn a_status_is_evaluated_by_the_usual_one() {
     let cases = [(200, 302, Up), (200, 401, Up), (404, 404, Up), (200, 404, Down), (200, 403, Down), (503, 503, Down)];
     for (usual, later, want) in cases {
         let mut world = World::usually(usual);

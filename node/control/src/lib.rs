@@ -102,7 +102,7 @@ impl Controls {
         Self { units: Some(units), ..self }
     }
 
-    /// The same controls, which also know the quotes of the judge.
+    /// The same controls, which also know the quotes of the detector.
     #[must_use]
     pub fn with_quotes(self, quotes: watch::Receiver<Vec<Quote>>) -> Self {
         Self { quotes, ..self }

@@ -38,7 +38,7 @@ use growth::Growth;
 use mounts::Mounts;
 use processes::Processes;
 
-/// The judge needs a signal every few seconds. So the budget is large, and delays rounds only on hosts with thousands of containers.
+/// The detector needs a signal every few seconds. So the budget is large, and delays rounds only on hosts with thousands of containers.
 const SCHEDULE: ProbeSchedule =
     ProbeSchedule { name: SourceId::Limits, other_sources: &[], base: Duration::from_secs(5), budget: 0.01 };
 
@@ -209,7 +209,7 @@ impl SaturationProbe {
         let updates = block.map(|block| ProbeUpdate::MetricBlock(SourceId::Limits, block)).into_iter().collect();
         let filling = if round.due.is_none() { self.follow_growth(&round, now.clock) } else { Vec::new() };
         self.next = round.next;
-        // The first good sample tells the judge that the bad ones were only a peak.
+        // The first good sample tells the detector that the bad ones were only a peak.
         let before = std::mem::take(&mut self.near);
         let near = round.usage.into_iter().filter(|(key, usage)| {
             let is_near = usage.is_signal(key.1);

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! packets ─ requests.bpf.c ─▶ rows ─ facts of this host ─▶ flows and servers ─┬─▶ recent counts ─▶ hub ─▶ metrics
-//!                                                                             └─▶ signals ─▶ judge
+//!                                                                             └─▶ signals ─▶ detector
 //! ```
 //!
 //! The programs cost CPU time for each packet. Above their budget, they are attached only for some rounds.

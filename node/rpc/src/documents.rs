@@ -53,7 +53,7 @@ impl HostDocument for AggregatedAddresses {
     }
 }
 
-/// A site has at most 16 KB. The sites of further hosts have a state, but no figures.
+/// A site has at most 16 KB. The sites of further hosts have a state, but no metrics.
 impl HostDocument for CheckResults {
     const ROUTE: &str = "checks";
     const BYTES_MAX: usize = 4 << 20;

@@ -1,4 +1,4 @@
-//! Starts and ends the process of the front.
+//! Starts and ends the process of the sandboxed process.
 
 use std::ffi::OsStr;
 use std::io::{self, Write as _};
@@ -14,11 +14,11 @@ use rustix::net::{AddressFamily, Shutdown, SocketFlags, SocketType, shutdown, so
 use rustix::process::{Pid, Signal, kill_process};
 use sandbox::descriptors;
 
-use super::front_log::FrontLog;
+use super::sandboxed_log::SandboxedLog;
 use crate::shared::channel::encode;
 use crate::shared::channel::setup::Setup;
 
-/// The beginnings of the variables that the front gets, in upper case. Others can have secrets of root. Both processes need the same
+/// The beginnings of the variables that the sandboxed process gets, in upper case. Others can have secrets of root. Both processes need the same
 /// libraries and the same clock, also under libfaketime.
 const VARIABLES: [&str; 13] = [
     "SCOPE_LOG",
@@ -36,28 +36,28 @@ const VARIABLES: [&str; 13] = [
     "RES_OPTIONS",
 ];
 
-/// A killed front that needs longer to end has a thread that waits in the kernel, for example for a frozen disk.
+/// A killed sandboxed process that needs longer to end has a thread that waits in the kernel, for example for a frozen disk.
 const KILL_TIMEOUT: Duration = Duration::from_secs(2);
 const KILL_POLL: Duration = Duration::from_millis(5);
 
-/// Time between two looks for such a front.
+/// Time between two looks for such a sandboxed process.
 const STUCK_POLL: Duration = Duration::from_secs(4);
 
-/// Maximum number of sockets on which a front listens.
+/// Maximum number of sockets on which a sandboxed process listens.
 const LISTENERS_MAX: usize = 64;
 
-/// A running front. Dropping it kills the process.
-pub(super) struct FrontProcess {
+/// A running sandboxed process. Dropping it kills the process.
+pub(super) struct SandboxedChild {
     /// `None` once it was given up as stuck.
     child: Option<Child>,
-    /// The front sends its listening sockets here. Nobody reads them until it has ended.
+    /// The sandboxed process sends its listening sockets here. Nobody reads them until it has ended.
     listeners: OwnedFd,
-    log: FrontLog,
+    log: SandboxedLog,
 }
 
-impl FrontProcess {
+impl SandboxedChild {
     /// Runs this program again, even if an upgrade has replaced its file. Also returns the sockets for messages and for descriptors.
-    /// The kernel kills the front when the calling thread ends.
+    /// The kernel kills the sandboxed process when the calling thread ends.
     pub(super) fn start(
         arguments: &[String],
         setup: &Setup,
@@ -70,7 +70,7 @@ impl FrontProcess {
         let (listeners, far_end) = socketpair(AddressFamily::UNIX, SocketType::SEQPACKET, flags, None)?;
         descriptors::send(&for_files, far_end)?;
         files.iter().try_for_each(|file| descriptors::send(&for_files, file))?;
-        let (log, log_writer) = FrontLog::start(io::stderr())?;
+        let (log, log_writer) = SandboxedLog::start(io::stderr())?;
         let child = Command::new("/proc/self/exe")
             .arg0(env::args_os().next().unwrap_or_default())
             .args(arguments)
@@ -81,13 +81,13 @@ impl FrontProcess {
             .stdout(Stdio::null())
             .stderr(log_writer)
             .spawn()?;
-        let front = Self { child: Some(child), listeners, log };
+        let sandboxed = Self { child: Some(child), listeners, log };
         messages.write_all(&encode(setup))?;
         messages.set_nonblocking(true)?;
-        Ok((front, messages.try_into()?, for_files))
+        Ok((sandboxed, messages.try_into()?, for_files))
     }
 
-    /// Asks the front to tell the other peers why it ends, and to end.
+    /// Asks the sandboxed process to tell the other peers why it ends, and to end.
     pub(super) fn ask_to_end(&self, is_leaving: bool) {
         if let Some(child) = &self.child {
             // The pid is still that of the child, because nobody has waited for it.
@@ -95,7 +95,7 @@ impl FrontProcess {
         }
     }
 
-    /// Waits until the main thread of the front has been dead for some time. Another thread then keeps its sockets open.
+    /// Waits until the main thread of the sandboxed process has been dead for some time. Another thread then keeps its sockets open.
     pub(super) fn until_stuck(&self) -> impl Future<Output = ()> + use<> {
         let pid = self.child.as_ref().map(|child| child.id().cast_signed());
         let is_dead = |pid| Process::new(pid).and_then(|process| process.stat()).is_ok_and(|stat| stat.state == 'Z');
@@ -108,7 +108,7 @@ impl FrontProcess {
         }
     }
 
-    /// Kills the front if it still runs, frees its ports, and waits for the rest of its log. `None` if it is stuck.
+    /// Kills the sandboxed process if it still runs, frees its ports, and waits for the rest of its log. `None` if it is stuck.
     pub(super) fn end(&mut self) -> io::Result<Option<ExitStatus>> {
         let Some(child) = &mut self.child else { return Ok(None) };
         child.kill()?;
@@ -129,7 +129,7 @@ impl FrontProcess {
     }
 }
 
-impl Drop for FrontProcess {
+impl Drop for SandboxedChild {
     fn drop(&mut self) {
         let _ = self.end();
     }

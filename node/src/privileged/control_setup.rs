@@ -105,13 +105,13 @@ impl ControlSetup {
         })
     }
 
-    /// The server of the core. `host` controls the containers and processes of this host.
+    /// The server of the privileged process. `host` controls the containers and processes of this host.
     pub(crate) fn serve(
         &self,
         config: &Config,
         own: &HostId,
         host: Arc<dyn HostControls>,
-        front: ProcessLink,
+        sandboxed: ProcessLink,
         stop: CancellationToken,
     ) -> io::Result<impl Future<Output = ()> + use<>> {
         self.local.set_nonblocking(true)?;
@@ -130,12 +130,12 @@ impl ControlSetup {
             audit: Some(self.audit.clone()),
             ..ui::Controls::none(&about)
         };
-        let app = ui::App::of_core(about, config.access.clone(), controls);
-        Ok(ui::serve_core(app, self.https.clone(), local, front, stop))
+        let app = ui::App::of_privileged(about, config.access.clone(), controls);
+        Ok(ui::serve_privileged(app, self.https.clone(), local, sandboxed, stop))
     }
 }
 
-/// The front has the key of the peer, so tokens need another one. A new peer gets a new one too, because its directory can be a copy.
+/// The sandboxed process has the key of the peer, so tokens need another one. A new peer gets a new one too, because its directory can be a copy.
 fn token_seed(state_dir: &StateDir, peer: &HostId) -> Result<[u8; 32], StateDirError> {
     let peer = peer.as_str().as_bytes();
     if let Some(file) = state_dir.read(TOKEN_KEY_FILE, FILE_BYTES_MAX)? {

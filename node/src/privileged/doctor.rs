@@ -17,7 +17,7 @@ pub use sources::{check_sources, check_statuses};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Check {
     /// Whether a person must act.
-    pub verdict: Verdict,
+    pub verdict: CheckStatus,
     /// The checked thing, in one or two words.
     pub subject: String,
     /// The finding, and the way out of a problem. It can contain text of other hosts.
@@ -26,7 +26,7 @@ pub struct Check {
 
 /// Whether a check has found a problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum CheckStatus {
     /// It works.
     Ok,
     /// It is not in use here, which is normal.
@@ -37,7 +37,7 @@ pub enum Verdict {
     Failed,
 }
 
-impl Verdict {
+impl CheckStatus {
     /// A check with this verdict.
     pub fn of(self, subject: impl Into<String>, text: impl Into<String>) -> Check {
         Check { verdict: self, subject: subject.into(), text: text.into() }

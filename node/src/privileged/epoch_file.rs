@@ -1,4 +1,4 @@
-//! Stores the epoch of each front in the background, and so finds out whether the disk responds.
+//! Stores the epoch of each sandboxed process in the background, and so finds out whether the disk responds.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Merges the updates of the probes, so that only differences go to the front.
+//! Merges the updates of the probes, so that only differences go to the sandboxed process.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use topology::HostId;
 use topology::model::fact::{Fact, SourceStatus};
 use topology::model::graph::{FactChange, HostGraph};
 
-use crate::shared::channel::{EncodedChange, HostChanges, ToFront};
+use crate::shared::channel::{EncodedChange, HostChanges, ToSandboxed};
 use crate::shared::local_facts::LocalFacts;
 
 /// Maximum number of updates that wait, and that become one message. If the queue is full, the probes wait.
@@ -32,17 +32,17 @@ impl FactMerger {
         }
     }
 
-    /// Runs until the probes or the front have ended.
+    /// Runs until the probes or the sandboxed process have ended.
     pub(super) async fn run(
         mut self,
         mut updates: mpsc::Receiver<ProbeUpdate>,
-        front: mpsc::Sender<ToFront>,
+        sandboxed: mpsc::Sender<ToSandboxed>,
     ) -> Option<()> {
         let mut batch = Vec::new();
         while updates.recv_many(&mut batch, UPDATES_MAX).await > 0 {
             let changes = self.take(batch.drain(..));
             if !changes.facts.is_empty() || !changes.metrics.is_empty() {
-                front.send(ToFront::Changes(changes)).await.ok()?;
+                sandboxed.send(ToSandboxed::Changes(changes)).await.ok()?;
             }
         }
         Some(())

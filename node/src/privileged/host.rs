@@ -23,11 +23,11 @@ use super::observer::Observer;
 use crate::privileged::orchestrators::OrchestratorTask;
 use crate::privileged::probes;
 use crate::privileged::probes::ProbeChannels;
-use crate::shared::channel::{MeshHints, ToFront, Wanted, send_changes};
+use crate::shared::channel::{MeshHints, ToSandboxed, Wanted, send_changes};
 use crate::shared::config::{Config, ProbeConfig, hostname};
 use crate::shared::tasks::Tasks;
 
-/// All that the probes take from the front.
+/// All that the probes take from the sandboxed process.
 #[derive(Default)]
 pub(super) struct ProbeInputs {
     pub(super) viewed_at: watch::Sender<Option<Instant>>,
@@ -45,7 +45,7 @@ pub(super) struct Host<'a> {
     pub(super) config: &'a Config,
     pub(super) probes: &'a ProbeConfig,
     pub(super) own: &'a HostId,
-    pub(super) front: &'a mpsc::Sender<ToFront>,
+    pub(super) sandboxed: &'a mpsc::Sender<ToSandboxed>,
     pub(super) inputs: &'a mut ProbeInputs,
     pub(super) tasks: &'a mut Tasks,
 }
@@ -80,10 +80,10 @@ impl Host<'_> {
         let (updates, received) = mpsc::channel(UPDATES_MAX);
         let merger = FactMerger::new(self.own.clone(), self.probes.sources());
         let facts = merger.graph.subscribe();
-        self.tasks.spawn_until_stopped(merger.run(received, self.front.clone()));
+        self.tasks.spawn_until_stopped(merger.run(received, self.sandboxed.clone()));
         let addresses = watch::Sender::default();
-        self.tasks.spawn_until_stopped(send_changes(addresses.subscribe(), self.front.clone(), |all| {
-            ToFront::Addresses(Arc::clone(all))
+        self.tasks.spawn_until_stopped(send_changes(addresses.subscribe(), self.sandboxed.clone(), |all| {
+            ToSandboxed::Addresses(Arc::clone(all))
         }));
         let channels = ProbeChannels {
             updates,
@@ -151,7 +151,7 @@ impl Host<'_> {
             reader: reads_logs.then(|| LogReader::new(controls.clone())),
             recorder: (reads_logs && probes.diagnosis_recording.is_some()).then(|| AllLogs::new(controls.clone())),
             quotes,
-            front: self.front.clone(),
+            sandboxed: self.sandboxed.clone(),
             wanted,
         };
         self.tasks.spawn_until_stopped(observer.run());

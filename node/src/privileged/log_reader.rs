@@ -1,4 +1,4 @@
-//! Reads the logs that the judge asks for, in the background. A runtime that hangs must not stop the judge.
+//! Reads the logs that the detector asks for, in the background. A runtime that hangs must not stop the detector.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ const DEADLINE: Duration = Duration::from_secs(10);
 
 pub(super) struct LogReader {
     controls: Arc<dyn HostControls>,
-    /// The judge asks for a few logs in each round, so the deadline limits their number.
+    /// The detector asks for a few logs in each round, so the deadline limits their number.
     running: JoinSet<LogReading>,
 }
 
@@ -54,7 +54,7 @@ impl LogReader {
     }
 }
 
-/// Reads the new lines of all logs in turns, for `--record-diagnosis`. A later version of the judge can ask for other logs than this one.
+/// Reads the new lines of all logs in turns, for `--record-diagnosis`. A later version of the detector can ask for other logs than this one.
 pub(super) struct AllLogs {
     reader: LogReader,
     /// The time of the last recorded line of each container.

@@ -1,8 +1,8 @@
-//! Collects the input of each round of the judge, which runs in the front. The text of logs stays here.
+//! Collects the input of each round of the detector, which runs in the sandboxed process. The text of logs stays here.
 
 use std::time::Duration;
 
-use diagnosis::{Judge, LogJudge, Moment, Quote};
+use diagnosis::{Detector, LogDetector, Moment, Quote};
 use probe::OwnFacts;
 use probe::refusals::Refusals;
 use probe::schedule::read_clocks;
@@ -15,7 +15,7 @@ use topology::Timing;
 use tracing::debug;
 
 use super::log_reader::{AllLogs, LogReader};
-use crate::shared::channel::{Observations, ToFront, Wanted};
+use crate::shared::channel::{Observations, ToSandboxed, Wanted};
 use crate::shared::state_files::{json, read};
 
 const QUOTES_FILE: &str = "quotes.json";
@@ -35,17 +35,17 @@ pub(super) struct Observer {
     pub(super) reader: Option<LogReader>,
     pub(super) recorder: Option<AllLogs>,
     pub(super) quotes: watch::Sender<Vec<Quote>>,
-    pub(super) front: mpsc::Sender<ToFront>,
+    pub(super) sandboxed: mpsc::Sender<ToSandboxed>,
     pub(super) wanted: mpsc::Receiver<Wanted>,
 }
 
 impl Observer {
-    /// Runs until the front has ended.
+    /// Runs until the sandboxed process has ended.
     pub(super) async fn run(mut self) -> Option<()> {
         let start = Instant::now();
         let mut files = self.state_dir.take().map(LogFiles::new);
-        let mut judge = files.as_ref().map(LogFiles::restore).unwrap_or_default();
-        self.quotes.send_replace(judge.quotes().to_vec());
+        let mut detector = files.as_ref().map(LogFiles::restore).unwrap_or_default();
+        self.quotes.send_replace(detector.quotes().to_vec());
         let mut wanted = Wanted::default();
         loop {
             let now = Moment { uptime: start.elapsed(), at: read_clocks().at };
@@ -53,13 +53,13 @@ impl Observer {
             let (mut signals, dropped) = self.signals.take();
             let refused = self.refusals.take(&wanted.closed_ports).map(|refused| signals.extend(refused));
             let logs = self.reader.as_mut().map(LogReader::take_finished).unwrap_or_default();
-            let findings = judge.take(now, &logs);
-            let has_new_quotes = !logs.is_empty() && *self.quotes.borrow() != judge.quotes();
+            let findings = detector.take(now, &logs);
+            let has_new_quotes = !logs.is_empty() && *self.quotes.borrow() != detector.quotes();
             if has_new_quotes {
-                self.quotes.send_replace(judge.quotes().to_vec());
+                self.quotes.send_replace(detector.quotes().to_vec());
             }
             if let Some(files) = &mut files {
-                files.save(&judge, now.uptime, has_new_quotes);
+                files.save(&detector, now.uptime, has_new_quotes);
             }
             let recorded = self.recorder.as_mut().map(|all| [logs, all.round(&graph).unwrap_or_default()].concat());
             let observations = Observations {
@@ -69,14 +69,14 @@ impl Observer {
                 findings,
                 recorded_logs: recorded.unwrap_or_default(),
             };
-            self.front.send(ToFront::Observations(observations)).await.ok()?;
+            self.sandboxed.send(ToSandboxed::Observations(observations)).await.ok()?;
 
             wanted = self.wanted.recv().await?;
             if let Some(reader) = &mut self.reader {
-                judge.plan(now, &self.timing, &graph, &wanted.logs);
-                judge.requests().iter().cloned().for_each(|request| reader.start(request));
+                detector.plan(now, &self.timing, &graph, &wanted.logs);
+                detector.requests().iter().cloned().for_each(|request| reader.start(request));
             }
-            sleep(Judge::INTERVAL).await;
+            sleep(Detector::INTERVAL).await;
         }
     }
 }
@@ -95,21 +95,21 @@ impl LogFiles {
         Self { directory, baselines_due: Duration::from_mins(1), has_unsaved_quotes: false, writer: None }
     }
 
-    fn restore(&self) -> LogJudge {
-        LogJudge::restored(read(&self.directory, QUOTES_FILE), read(&self.directory, BASELINES_FILE))
+    fn restore(&self) -> LogDetector {
+        LogDetector::restored(read(&self.directory, QUOTES_FILE), read(&self.directory, BASELINES_FILE))
     }
 
-    /// Writes a file that is due in the background, because a disk that hangs must not stop the judge.
-    fn save(&mut self, judge: &LogJudge, uptime: Duration, has_new_quotes: bool) {
+    /// Writes a file that is due in the background, because a disk that hangs must not stop the detector.
+    fn save(&mut self, detector: &LogDetector, uptime: Duration, has_new_quotes: bool) {
         self.has_unsaved_quotes |= has_new_quotes;
         if self.writer.as_ref().is_some_and(|writer| !writer.is_finished()) {
             return;
         }
         let (name, bytes) = if std::mem::take(&mut self.has_unsaved_quotes) {
-            (QUOTES_FILE, json(&judge.quotes()))
+            (QUOTES_FILE, json(&detector.quotes()))
         } else if uptime >= self.baselines_due {
             self.baselines_due = uptime + uptime.min(BASELINES_EVERY);
-            (BASELINES_FILE, json(judge.baselines()))
+            (BASELINES_FILE, json(detector.baselines()))
         } else {
             return;
         };

@@ -3,7 +3,7 @@
 //! ```text
 //! API server ──▶ source ──▶ pods of this node ─────────────▶ hub
 //!                  ▲   └──▶ objects, if it is the watcher ──▶ hub, with a budget of their own
-//!                  └── duty ◀── offers of the other members, or the assignment of a hosted service
+//!                  └ election ◀─ offers of the other members, or the assignment of a hosted service
 //! ```
 
 use std::collections::BTreeMap;
@@ -32,7 +32,7 @@ const START_S: u64 = 6;
 /// The same if it knows no other peer. Otherwise all peers of a new installation could list the whole cluster at once.
 const LONELY_START_S: u64 = 20;
 
-/// A watcher keeps its duty for this many seconds after it has lost the API server. So a restart of the server causes no takeover.
+/// A watcher keeps its role for this many seconds after it has lost the API server. So a restart of the server causes no takeover.
 const PATIENCE_S: u64 = 30;
 
 /// The file with the ID of the Kubernetes cluster. With it, the pods stay in their cluster if the peer starts without an API server.
@@ -68,7 +68,7 @@ impl OrchestratorTask {
         loop {
             let graph = self.facts.borrow().clone();
             let now = read_clocks().at;
-            let mut report = source.round(&graph, watcher.holds_duty, now).await;
+            let mut report = source.round(&graph, watcher.is_leader, now).await;
             let objects = report.objects.take();
             self.signals.send(std::mem::take(&mut report.changes));
             let had_objects = watcher.has_objects;
@@ -83,9 +83,9 @@ impl OrchestratorTask {
             }
             let is_lonely = matches!(*self.hints.borrow(), MeshHints { assigned: None, has_other_hosts: false, .. });
             if started.elapsed().as_secs() >= if is_lonely { LONELY_START_S } else { START_S } {
-                let holds_duty =
-                    report.member.as_ref().is_some_and(|(cluster, _)| self.holds_duty(cluster, watcher.offer(now)));
-                watcher.set_duty(holds_duty, own_source);
+                let is_leader =
+                    report.member.as_ref().is_some_and(|(cluster, _)| self.is_leader(cluster, watcher.offer(now)));
+                watcher.set_leader(is_leader, own_source);
             }
             // The objects come before the fact that they are complete, and go after it.
             let mut updates = Vec::from_iter(
@@ -116,7 +116,7 @@ impl OrchestratorTask {
         }
     }
 
-    fn holds_duty(&self, id: &ClusterId, own: WatchOffer) -> bool {
+    fn is_leader(&self, id: &ClusterId, own: WatchOffer) -> bool {
         let hints = self.hints.borrow();
         if let Some(assigned) = &hints.assigned {
             return assigned.contains(id);
@@ -132,11 +132,11 @@ impl OrchestratorTask {
     }
 }
 
-/// The part of this peer in the duty.
+/// The state of this peer in the election.
 #[derive(Debug, Default)]
 struct Watcher {
-    holds_duty: bool,
-    /// Whether it has sent a complete set of objects since it holds the duty.
+    is_leader: bool,
+    /// Whether it has sent a complete set of objects since it is the leader.
     has_objects: bool,
     unreachable_since: Option<Timestamp>,
 }
@@ -147,15 +147,15 @@ impl Watcher {
         self.unreachable_since = (!report.is_reachable).then(|| self.unreachable_since.unwrap_or(now));
     }
 
-    fn set_duty(&mut self, holds_duty: bool, source: probe::SourceId) {
-        if std::mem::replace(&mut self.holds_duty, holds_duty) != holds_duty {
-            info!(%source, holds_duty, "the watcher of the cluster has changed");
+    fn set_leader(&mut self, is_leader: bool, source: probe::SourceId) {
+        if std::mem::replace(&mut self.is_leader, is_leader) != is_leader {
+            info!(%source, is_leader, "the watcher of the cluster has changed");
         }
-        self.has_objects &= holds_duty;
+        self.has_objects &= is_leader;
     }
 
     fn offer(&self, now: Timestamp) -> WatchOffer {
-        match (self.holds_duty, self.unreachable_since) {
+        match (self.is_leader, self.unreachable_since) {
             (true, Some(since)) if since.seconds_until(now) >= PATIENCE_S => WatchOffer::Fails,
             // A new watcher must not displace one with a complete set.
             (true, _) if self.has_objects => WatchOffer::Watches,

@@ -211,7 +211,7 @@ fn redacted(config: &ProbeConfig, updates: probe::UpdateSender, tasks: &mut Task
     if config.redaction == Redaction::default() {
         return updates;
     }
-    let (updates, redacting) = redaction::in_front_of(updates, config.redaction);
+    let (updates, redacting) = redaction::in_sandboxed_of(updates, config.redaction);
     tasks.spawn_until_stopped(redacting);
     updates
 }

@@ -9,7 +9,7 @@ use topology::model::redaction::Redaction;
 
 /// Returns a sender for the probes, and the task that redacts their updates and sends them to `hub`. The task ends with the probes
 /// or with the hub.
-pub(crate) fn in_front_of(hub: UpdateSender, redaction: Redaction) -> (UpdateSender, impl Future<Output = ()>) {
+pub(crate) fn in_sandboxed_of(hub: UpdateSender, redaction: Redaction) -> (UpdateSender, impl Future<Output = ()>) {
     // The hub has the queue. A probe waits here only while that queue is full.
     let (probes, mut updates) = mpsc::channel(1);
     let task = async move {
@@ -73,7 +73,7 @@ mod tests {
         for bits in 0..8 {
             let redaction = Redaction { env: bits & 1 != 0, args: bits & 2 != 0, labels: bits & 4 != 0 };
             let (hub, mut received) = mpsc::channel(1);
-            let (probes, task) = in_front_of(hub, redaction);
+            let (probes, task) = in_sandboxed_of(hub, redaction);
             tokio::spawn(task);
             probes.send(facts()).await.unwrap();
             let Some(ProbeUpdate::Facts(_, facts)) = received.recv().await else { panic!("no facts") };

@@ -1,4 +1,4 @@
-//! Takes away the privileges of the front.
+//! Takes away the privileges of the sandboxed process.
 
 use std::ffi::{CStr, c_char, c_int};
 use std::os::fd::{AsFd as _, OwnedFd};
@@ -15,10 +15,10 @@ use crate::shared::channel::setup::Setup;
 use crate::shared::config::Membership;
 
 /// The warning for a kernel without Landlock.
-pub const NO_LANDLOCK: &str = "this kernel has no Landlock, so only the permissions of files limit what the front process can open: \
+pub const NO_LANDLOCK: &str = "this kernel has no Landlock, so only the permissions of files limit what the sandboxed process can open: \
                                it needs Linux 5.13, with `landlock` in the boot option `lsm`";
 
-const STILL_ROOT: &str = "the front process has no capabilities, but is root, and can read all of /etc: give scope CAP_SETUID, CAP_SETGID, \
+const STILL_ROOT: &str = "the sandboxed process has no capabilities, but is root, and can read all of /etc: give scope CAP_SETUID, CAP_SETGID, \
                           CAP_CHOWN and CAP_KILL, as `sudo scope install` and the current chart do, and the user ID 65524";
 
 /// Confines the calling thread and its later ones to the network and `directory`, which becomes the working directory. Returns what
@@ -50,32 +50,33 @@ pub(super) fn confine(setup: &Setup, directory: io::Result<OwnedFd>) -> io::Resu
             geteuid().as_raw()
         ));
     }
-    // Resolvers create their directories there at any time. With the user of the core, the front could read its secrets there too.
+    // Resolvers create their directories there at any time. With the user of the privileged process, the sandboxed process could read its
+    // secrets there too.
     let further = setup.user.map(|_| Path::new("/run"));
     match sandbox::restrict_files(directory.as_ref().ok().map(OwnedFd::as_fd), further) {
         Ok(has_landlock) => gaps.extend((!has_landlock).then(|| NO_LANDLOCK.to_owned())),
         Err(error) => gaps.push(format!(
-            "only permissions limit the files of the front process, because Landlock has failed: {error}"
+            "only permissions limit the files of the sandboxed process, because Landlock has failed: {error}"
         )),
     }
     if fs::read_dir("/proc/self/task")?.count() > 1 {
         gaps.push(
-            "a preloaded library has started threads in the front process, which keep their privileges".to_owned(),
+            "a preloaded library has started threads in the sandboxed process, which keep their privileges".to_owned(),
         );
     }
     if let Err(error) = sandbox::restrict_system_calls() {
-        gaps.push(format!("the front process can make all system calls, because seccomp has failed: {error}"));
+        gaps.push(format!("the sandboxed process can make all system calls, because seccomp has failed: {error}"));
     }
     Ok(gaps)
 }
 
-/// They can come from a backup. The core must not hand them over, because the front could have moved them here.
+/// They can come from a backup. The privileged process must not hand them over, because the sandboxed process could have moved them here.
 fn has_foreign_files() -> bool {
     let mut files = fs::read_dir(".").into_iter().flatten().flatten().flat_map(|entry| entry.metadata());
     files.any(|file| file.uid() != geteuid().as_raw())
 }
 
-/// SQLite turns each path into an absolute one, but the front may not pass the directories above its own. See
+/// SQLite turns each path into an absolute one, but the sandboxed process may not pass the directories above its own. See
 /// <https://sqlite.org/c3ref/vfs.html>.
 fn keep_paths_of_sqlite_relative() {
     unsafe extern "C" fn copy(_: *mut sqlite3_vfs, path: *const c_char, room: c_int, output: *mut c_char) -> c_int {

@@ -21,7 +21,7 @@ use probe::schedule::read_clocks;
 
 pub(crate) use self::logs::DemoLogs;
 use crate::sandboxed::history_thread::{RECORDED_HOSTS_MAX, commit, demo_stores, record};
-use crate::shared::channel::setup::FrontConfig;
+use crate::shared::channel::setup::SandboxedConfig;
 use crate::shared::config::DemoConfig;
 
 /// Everybody sees the same demo, so that people can talk about it and tests can rely on it.
@@ -58,7 +58,7 @@ impl DemoTask {
     /// Creates a demo, and writes its past to `own`, the history of this peer.
     pub(crate) fn new(
         DemoConfig { containers, skipped_s }: DemoConfig,
-        config: &FrontConfig,
+        config: &SandboxedConfig,
         directory: &StateDir,
         own: &ui::History,
         mesh: watch::Receiver<Arc<MeshReport>>,

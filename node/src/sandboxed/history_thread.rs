@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 use topology::{Cluster, HostId, Timestamp};
 use tracing::warn;
 
-use crate::shared::channel::setup::FrontConfig;
+use crate::shared::channel::setup::SandboxedConfig;
 use crate::shared::config::HistoryConfig;
 
 const CHANGES_FILE: &str = "changes.sqlite";
@@ -40,7 +40,7 @@ const DEMO_PREFIX: &str = "demo-";
 const OBSERVE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Creates the stores of a peer. Their files are opened later, so a problem of the disk does not prevent the start.
-pub(crate) fn stores(config: &FrontConfig, directory: &StateDir, own: &HostId) -> ui::History {
+pub(crate) fn stores(config: &SandboxedConfig, directory: &StateDir, own: &HostId) -> ui::History {
     for prefix in (0..RECORDED_HOSTS_MAX).map(demo_host_prefix).chain([DEMO_PREFIX.to_owned()]) {
         for file in [CHANGES_FILE, RECORDING_FILE, TRENDS_FILE] {
             for suffix in ["-wal", ""] {
@@ -71,7 +71,7 @@ fn set_aside_old_changes(directory: &StateDir) {
 
 /// Creates the stores that the peers on the hosts of a demo would have.
 pub(crate) fn demo_stores(
-    config: &FrontConfig,
+    config: &SandboxedConfig,
     directory: &StateDir,
     hosts: &[HostId],
 ) -> BTreeMap<HostId, ui::History> {

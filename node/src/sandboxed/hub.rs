@@ -3,7 +3,7 @@
 //! cluster. Readers get the finished cluster and never wait for the hub.
 //!
 //! ```text
-//! the core, and the sources of the front ──own facts, at once───────────────▶ ┌───────────────┐
+//! the privileged process, and the sources of the sandboxed process ──own facts, at once───────────────▶ ┌───────────────┐
 //!                             └──▶ PublishQueue ──▶ ┌──────┐                  │    MeshMap    │ ──▶ Cluster
 //! network ──NetworkEvent────────────────Input─────▶ │ Mesh │ ─others' facts─▶ └───────────────┘
 //!    ▲                                              └──────┘
@@ -40,7 +40,7 @@ use topology::model::fact::Fact;
 use topology::model::graph::FactChange;
 use tracing::{info, warn};
 
-use crate::sandboxed::judge::HostFaults;
+use crate::sandboxed::detector::HostFaults;
 use crate::sandboxed::metrics::PeerMetrics;
 use crate::sandboxed::network::{LocalMeshStatus, NetworkChannels};
 use crate::sandboxed::roster::{RosterFeed, SharedRoster};
@@ -94,10 +94,10 @@ pub(crate) struct Hub {
     remote_watch: topology::cluster::resolve::RemoteWatch,
     /// The connections probe takes these flows.
     pub(crate) flows_to_mark: watch::Sender<probe::connections::FlowsToMark>,
-    /// The judge reads these.
+    /// The detector reads these.
     pub(crate) faults: watch::Sender<HostFaults>,
-    /// Delays the contact with other peers until the core has read its sources. Other peers drop all facts of the previous run when they
-    /// hear of a new one, so each restart would leave a gap in their maps. The first run of a peer does not wait.
+    /// Delays the contact with other peers until the privileged process has read its sources. Other peers drop all facts of the previous
+    /// run when they hear of a new one, so each restart would leave a gap in their maps. The first run of a peer does not wait.
     pub(crate) awaits_first_facts: bool,
     host_changes: mpsc::Receiver<HostChanges>,
     updates: mpsc::Receiver<ProbeUpdate>,
@@ -121,14 +121,14 @@ pub(crate) struct MemberEntries {
 /// The ends of the hub's channels for the probes and the readers.
 pub(crate) struct HubChannels {
     pub(crate) host_changes: mpsc::Sender<HostChanges>,
-    /// Takes the updates of the sources in the front.
+    /// Takes the updates of the sources in the sandboxed process.
     pub(crate) updates: mpsc::Sender<ProbeUpdate>,
     pub(crate) map: MapChannels,
 }
 
 enum WakeReason {
     Updates(usize),
-    Core(HostChanges),
+    PrivilegedProcess(HostChanges),
     Fetched(Fetched),
     Network,
     RevokedTokens,
@@ -147,7 +147,7 @@ impl Hub {
         roster: SharedRoster,
     ) -> (Self, HubChannels) {
         let (updates, received) = mpsc::channel(UPDATES_MAX);
-        let (host_changes, from_core) = mpsc::channel(QUEUE_MAX);
+        let (host_changes, from_privileged) = mpsc::channel(QUEUE_MAX);
         let (map, map_channels) = MeshMap::new([].into(), roster.clone());
         let hub = Self {
             time: MeshTime::start(),
@@ -171,7 +171,7 @@ impl Hub {
             faults: watch::Sender::default(),
             mesh_status: status,
             awaits_first_facts: false,
-            host_changes: from_core,
+            host_changes: from_privileged,
             updates: received,
         };
         (hub, HubChannels { host_changes, updates, map: map_channels })
@@ -189,7 +189,7 @@ impl Hub {
             match woken {
                 WakeReason::Updates(0) => has_probes = false, // All probes have ended. Their last facts stay.
                 WakeReason::Updates(_) => self.take_updates(updates.drain(..)),
-                WakeReason::Core(changes) => self.take_host_changes(changes),
+                WakeReason::PrivilegedProcess(changes) => self.take_host_changes(changes),
                 WakeReason::Fetched(fetched) => self.map.store(self.now(), fetched),
                 WakeReason::Network => self.take_events(),
                 WakeReason::RevokedTokens => self.publish_revoked_tokens(),
@@ -238,7 +238,7 @@ impl Hub {
         };
         tokio::select! {
             count = self.updates.recv_many(updates, BATCH_MAX), if has_probes => WakeReason::Updates(count),
-            Some(changes) = self.host_changes.recv() => WakeReason::Core(changes),
+            Some(changes) = self.host_changes.recv() => WakeReason::PrivilegedProcess(changes),
             Some(fetched) = self.map.fetched() => WakeReason::Fetched(fetched),
             () = self.links.readable(), if joins_at.is_none() => WakeReason::Network,
             reason = member => reason,
@@ -274,7 +274,7 @@ impl Hub {
         for change in facts.into_iter().map(EncodedChange::decode) {
             match change {
                 Ok(FactChange::Put(fact)) => match *fact {
-                    Fact::Status(status) => self.local_facts.set_core_status(status),
+                    Fact::Status(status) => self.local_facts.set_privileged_status(status),
                     _ => changes.push(FactChange::Put(fact)),
                 },
                 Ok(change) => changes.push(change),

@@ -1,4 +1,5 @@
-//! Passes the messages of the core to the parts of the front, and tells the core what its probes need from the cluster.
+//! Passes the messages of the privileged process to the parts of the sandboxed process, and tells the privileged process what its probes
+//! need from the cluster.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -12,39 +13,40 @@ use topology::cluster::aggregates::AggregatedAddresses;
 use topology::{Cluster, ClusterId, HostId};
 use ui::RevokedTokens;
 
-use crate::shared::channel::{HostChanges, MeshHints, Observations, Reader, ToCore, ToFront};
+use crate::shared::channel::{HostChanges, MeshHints, Observations, Reader, ToPrivileged, ToSandboxed};
 use crate::shared::watcher::best_offers;
 
-/// If the core hangs for this time, the front ends, because other hosts would take its old facts for current ones.
-const CORE_SILENCE_MAX: Duration = Duration::from_secs(30);
+/// If the privileged process hangs for this time, the sandboxed process ends, because other hosts would take its old facts for current ones.
+const PRIVILEGED_SILENCE_MAX: Duration = Duration::from_secs(30);
 
 pub(super) struct Inbox {
     pub(super) own: HostId,
     pub(super) cluster: watch::Receiver<Cluster>,
     /// See [`MeshHints::assigned`].
     pub(super) assigned: Option<watch::Receiver<BTreeSet<ClusterId>>>,
-    pub(super) core: mpsc::Sender<ToCore>,
+    pub(super) privileged: mpsc::Sender<ToPrivileged>,
     pub(super) revoked: RevokedTokens,
     pub(super) hub: mpsc::Sender<HostChanges>,
     /// `None` without probes.
-    pub(super) judge: Option<mpsc::Sender<Observations>>,
+    pub(super) detector: Option<mpsc::Sender<Observations>>,
     pub(super) addresses: watch::Sender<Arc<AggregatedAddresses>>,
 }
 
 impl Inbox {
-    /// Runs until the core has ended. A part of the front refuses a message only while the front ends, so that is no error.
-    pub(super) async fn run(self, first: ToFront, mut reader: Reader<OwnedReadHalf>) -> io::Result<()> {
-        reader.silence_max = self.judge.is_some().then_some(CORE_SILENCE_MAX);
+    /// Runs until the privileged process has ended. A part of the sandboxed process refuses a message only while the sandboxed process
+    /// ends, so that is no error.
+    pub(super) async fn run(self, first: ToSandboxed, mut reader: Reader<OwnedReadHalf>) -> io::Result<()> {
+        reader.silence_max = self.detector.is_some().then_some(PRIVILEGED_SILENCE_MAX);
         let mut hints = MeshHints::default();
         let mut internet = Arc::default();
         let mut next = Some(first);
         while let Some(message) = next {
-            if matches!(message, ToFront::Observations(_)) && std::mem::replace(&mut hints, self.hints()) != hints {
-                let _ = self.core.send(ToCore::Hints(hints.clone())).await;
+            if matches!(message, ToSandboxed::Observations(_)) && std::mem::replace(&mut hints, self.hints()) != hints {
+                let _ = self.privileged.send(ToPrivileged::Hints(hints.clone())).await;
             }
             let before = std::mem::replace(&mut internet, self.cluster.borrow().internet().clone());
             if !Arc::ptr_eq(&before, &internet) {
-                let _ = self.core.send(ToCore::Internet(internet.clone())).await;
+                let _ = self.privileged.send(ToPrivileged::Internet(internet.clone())).await;
             }
             self.deliver(message).await;
             next = reader.next().await?;
@@ -52,14 +54,14 @@ impl Inbox {
         Ok(())
     }
 
-    async fn deliver(&self, message: ToFront) {
+    async fn deliver(&self, message: ToSandboxed) {
         match message {
-            ToFront::Revoked(tokens) => self.revoked.extend(tokens),
-            ToFront::Changes(changes) => drop(self.hub.send(changes).await),
-            ToFront::Addresses(addresses) => drop(self.addresses.send_replace(addresses)),
-            ToFront::Observations(observations) => {
-                if let Some(judge) = &self.judge {
-                    let _ = judge.send(observations).await;
+            ToSandboxed::Revoked(tokens) => self.revoked.extend(tokens),
+            ToSandboxed::Changes(changes) => drop(self.hub.send(changes).await),
+            ToSandboxed::Addresses(addresses) => drop(self.addresses.send_replace(addresses)),
+            ToSandboxed::Observations(observations) => {
+                if let Some(detector) = &self.detector {
+                    let _ = detector.send(observations).await;
                 }
             }
         }

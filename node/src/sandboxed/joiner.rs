@@ -78,7 +78,7 @@ impl Joiner {
         let swarm = swarm::Config {
             listen: config.listen.clone(),
             secret: config.secret.clone(),
-            strangers: config.strangers.clone(),
+            untrusted: config.untrusted.clone(),
             agent: self.agent,
             ..swarm::Config::new(self.keypair)
         };

@@ -14,8 +14,8 @@ use tracing::{info, warn};
 use ui::{ProblemLog, RevokedTokens, SharedSettings};
 
 use crate::sandboxed::roster::{SharedRoster, StoredRoster};
-use crate::shared::channel::setup::FrontConfig;
-use crate::shared::identity::FrontIdentity;
+use crate::shared::channel::setup::SandboxedConfig;
+use crate::shared::identity::SandboxedIdentity;
 use crate::shared::state_files::StateFiles;
 
 const PROBLEMS_FILE: &str = "problems.json";
@@ -51,8 +51,8 @@ pub(super) struct LastingState {
 impl LastingState {
     /// Reads the files. A demo has no use for the problems and the hosts of real runs.
     pub(super) fn restore(
-        config: &FrontConfig,
-        identity: &FrontIdentity,
+        config: &SandboxedConfig,
+        identity: &SandboxedIdentity,
         own: &HostId,
         revoked: RevokedTokens,
         files: StateFiles,

@@ -144,7 +144,7 @@ impl Collector for MeshCollector {
     }
 }
 
-/// CPU time and memory of the front and the core together, with the usual Prometheus names. Read on each request.
+/// CPU time and memory of the sandboxed process and the privileged process together, with the usual Prometheus names. Read on each request.
 #[derive(Debug)]
 struct ProcessCollector;
 
@@ -152,8 +152,8 @@ impl Collector for ProcessCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         // Without access to /proc, these metrics are omitted.
         let Ok(stat) = Process::myself().and_then(|process| process.stat()) else { return Ok(()) };
-        let core = Process::new(stat.ppid).and_then(|process| process.stat());
-        let both = || [&stat].into_iter().chain(&core);
+        let privileged = Process::new(stat.ppid).and_then(|process| process.stat());
+        let both = || [&stat].into_iter().chain(&privileged);
         let cpu = ConstCounter::new(seconds(both().map(|stat| stat.utime + stat.stime).sum()));
         let memory = ConstGauge::new(signed(both().map(|stat| stat.rss_bytes().get()).sum()));
         cpu.encode(encoder.encode_descriptor("process_cpu_seconds", "CPU time.", None, cpu.metric_type())?)?;

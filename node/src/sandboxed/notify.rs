@@ -2,16 +2,16 @@
 //!
 //! ```text
 //! cluster ──▶ problems ──▶ tracker ──▶ announcements ──▶ target
-//!    └──────▶ offers of the other peers ──▶ duty ──▶ status of this peer ──▶ hub
+//!    └──────▶ offers of the other peers ──▶ leader ──▶ status of this peer ──▶ hub
 //! ```
 //!
-//! All peers with a target follow the same outages, but only the peer with the `duty` sends. Each target is a source in the status
+//! All peers with a target follow the same outages, but only the leader sends. Each target is a source in the status
 //! of its host. The other peers choose the sender by it, and a fact shows people the last message. Only this file and `delivery` read a clock.
 
 mod announcements;
 mod delivery;
-mod duty;
 mod heartbeat;
+mod offers;
 mod page;
 #[cfg(test)]
 mod simulation;
@@ -38,8 +38,8 @@ use crate::shared::config::{NotifyConfig, NotifyTarget};
 use crate::shared::state_files::StateFiles;
 pub(crate) use announcements::Announcement;
 pub(crate) use delivery::Delivery;
-use duty::{Offer, Role};
 pub(crate) use heartbeat::Heartbeat;
+use offers::{Offer, Role};
 pub(crate) use target::Sender;
 
 /// Time between two rounds.
@@ -162,7 +162,7 @@ struct Notifier {
     source: SourceId,
     started: Instant,
     role: Role,
-    /// A new sender waits for one round. If two peers have taken the duty at once, one of them gives it up in this time.
+    /// A new sender waits for one round. If two peers have become the leader at once, one of them steps down in this time.
     was_sender: bool,
     delivery: Delivery,
 }
@@ -191,19 +191,19 @@ impl Notifier {
         if now.clock.duration_since(self.started) < START {
             return;
         }
-        self.was_sender = self.role == Role::Holder;
+        self.was_sender = self.role == Role::Leader;
         let name = self.source.to_string();
-        let others = duty::offers(cluster, &name, &self.target).filter(|(peer, _)| **peer != self.own);
+        let others = offers::of_peers(cluster, &name, &self.target).filter(|(peer, _)| **peer != self.own);
         let others = Vec::from_iter(others);
-        let (holder, offer) = duty::holder(&name, (&self.own, self.offer()), others.iter().copied());
-        self.role = if *holder == self.own { Role::Holder } else { Role::Standby };
+        let (leader, offer) = offers::leader(&name, (&self.own, self.offer()), others.iter().copied());
+        self.role = if *leader == self.own { Role::Leader } else { Role::Standby };
         if self.is_sender() {
             self.delivery.announcements.take_over(!others.is_empty());
         } else if self.role == Role::Standby && self.offer().is_failing && offer.digest == self.offer().digest {
             // After a partition, the digests can be equal too. But the target may know an outage of each side under another ID.
             self.delivery.announcements.hand_over();
         }
-        let is_up_to_date = offer.role == Role::Holder
+        let is_up_to_date = offer.role == Role::Leader
             && !offer.is_failing
             && offer.digest == self.delivery.announcements.wanted_digest();
         if self.role == Role::Standby && is_up_to_date {
@@ -215,7 +215,7 @@ impl Notifier {
     }
 
     fn is_sender(&self) -> bool {
-        self.was_sender && self.role == Role::Holder
+        self.was_sender && self.role == Role::Leader
     }
 
     fn status(&self) -> SourceStatus {

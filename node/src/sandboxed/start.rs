@@ -1,8 +1,8 @@
-//! Starts the parts of the front, and connects them with channels.
+//! Starts the parts of the sandboxed process, and connects them with channels.
 //!
 //! ```text
-//!  network ══ hub ◀── facts ──── core, checks, judge
-//!              └───── cluster ─▶ checks, judge, notifications, history, web server
+//!  network ══ hub ◀── facts ──── privileged process, checks, detector
+//!              └───── cluster ─▶ checks, detector, notifications, history, web server
 //! ```
 
 use std::fs::File;
@@ -28,39 +28,39 @@ use super::inbox::Inbox;
 use super::lasting_state::LastingState;
 use crate::RunError;
 use crate::sandboxed::demo::{DemoChannels, DemoLogs, DemoTask};
+use crate::sandboxed::detector::{DetectorTask, HostFaults};
 use crate::sandboxed::history_thread::HistoryThread;
 use crate::sandboxed::hub::{CopiedKey, Farewell, Hub, HubChannels, MapChannels, Presence, RevokedTokenSync};
 use crate::sandboxed::joiner::{Joined, Joiner};
-use crate::sandboxed::judge::{HostFaults, JudgeTask};
 use crate::sandboxed::label_silences::LabelTask;
 use crate::sandboxed::metrics::PeerMetrics;
 use crate::sandboxed::network::NetworkThread;
 use crate::sandboxed::sites::SiteTask;
 use crate::sandboxed::{history_thread, notify};
-use crate::shared::channel::setup::{FrontConfig, HostConfig};
-use crate::shared::channel::{HostChanges, Observations, ToCore, send_changes};
-use crate::shared::identity::FrontIdentity;
+use crate::shared::channel::setup::{HostConfig, SandboxedConfig};
+use crate::shared::channel::{HostChanges, Observations, ToPrivileged, send_changes};
+use crate::shared::identity::SandboxedIdentity;
 use crate::shared::state_files::StateFiles;
 use crate::shared::tasks::Tasks;
 use crate::shared::{VERSION, agent};
 
-/// Time between two signs of life of a front without a judge.
+/// Time between two signs of life of a sandboxed process without a detector.
 const ALIVE_EVERY: Duration = Duration::from_secs(10);
 
-/// A front whose parts are being started.
+/// A sandboxed process whose parts are being started.
 pub(super) struct Peer<'a> {
-    pub(super) config: &'a FrontConfig,
-    pub(super) identity: &'a FrontIdentity,
+    pub(super) config: &'a SandboxedConfig,
+    pub(super) identity: &'a SandboxedIdentity,
     pub(super) id: HostId,
     pub(super) directory: StateDir,
     pub(super) files: StateFiles,
     /// Gets the inputs of the diagnosis.
     pub(super) recording: Option<File>,
-    pub(super) core: mpsc::Sender<ToCore>,
+    pub(super) privileged: mpsc::Sender<ToPrivileged>,
     pub(super) tasks: Tasks,
 }
 
-/// The parts that must wait for the core.
+/// The parts that must wait for the privileged process.
 pub(super) struct Parts {
     pub(super) app: ui::App,
     pub(super) inbox: Inbox,
@@ -103,25 +103,25 @@ impl Peer<'_> {
         self.tasks.spawn_until_stopped(state.clone().follow(mesh.map.cluster.clone(), self.id.clone()));
 
         let (results, check_results) = watch::channel(Arc::default());
-        let judge = config.host.as_ref().map(|host| {
+        let detector = config.host.as_ref().map(|host| {
             self.start_label_silences(&mesh, &state.problems);
             self.start_checks(host, &mesh, &controls.settings, results);
-            self.start_judge(host, &mesh, &stores, controls.settings.clone())
+            self.start_detector(host, &mesh, &stores, controls.settings.clone())
         });
-        if judge.is_none() {
-            self.tasks.spawn_until_stopped(report_life(self.core.clone()));
+        if detector.is_none() {
+            self.tasks.spawn_until_stopped(report_life(self.privileged.clone()));
         }
         let viewed_at = watch::Sender::default();
-        self.tell_core(viewed_at.subscribe(), |_| ToCore::Viewed);
+        self.tell_privileged(viewed_at.subscribe(), |_| ToPrivileged::Viewed);
         let assignments = watch::Sender::default();
         let inbox = Inbox {
             own: self.id.clone(),
             cluster: mesh.map.cluster.clone(),
             assigned: matches!(config.mesh.role(), Role::Publisher).then(|| assignments.subscribe()),
-            core: self.core.clone(),
+            privileged: self.privileged.clone(),
             revoked: controls.revoked.clone(),
             hub: mesh.host_changes,
-            judge,
+            detector,
             addresses: watch::Sender::default(),
         };
 
@@ -160,21 +160,28 @@ impl Peer<'_> {
         Ok(Parts { app, inbox, state, listen, incoming })
     }
 
-    /// Sends the core a message after each change of a value.
-    fn tell_core<T: Send + Sync + 'static>(&mut self, value: watch::Receiver<T>, message: fn(&T) -> ToCore) {
-        self.tasks.spawn_until_stopped(send_changes(value, self.core.clone(), message));
+    /// Sends the privileged process a message after each change of a value.
+    fn tell_privileged<T: Send + Sync + 'static>(
+        &mut self,
+        value: watch::Receiver<T>,
+        message: fn(&T) -> ToPrivileged,
+    ) {
+        self.tasks.spawn_until_stopped(send_changes(value, self.privileged.clone(), message));
     }
 
-    /// The front has no key for the tokens of this host. It verifies only what the operator has signed for the mesh.
+    /// The sandboxed process has no key for the tokens of this host. It verifies only what the operator has signed for the mesh.
     fn controls(&mut self, about: &ui::PeerAbout) -> ui::Controls {
         let config = self.config;
         let none = ui::Controls::none(about);
-        self.tell_core(none.revoked.changes(), |all| {
-            ToCore::Revocations(all.values().filter_map(|token| token.statement.clone()).collect())
+        self.tell_privileged(none.revoked.changes(), |all| {
+            ToPrivileged::Revocations(all.values().filter_map(|token| token.statement.clone()).collect())
         });
         ui::Controls {
             verifier: Arc::new(
-                config.mesh.verifier(&none.key, &self.id, &config.hostname).expect("the core has checked the keys"),
+                config
+                    .mesh
+                    .verifier(&none.key, &self.id, &config.hostname)
+                    .expect("the privileged process has checked the keys"),
             ),
             limit: config.limit,
             view_without_login: config.shows_map_without_login,
@@ -207,7 +214,7 @@ impl Peer<'_> {
     ) -> MeshChannels {
         let mesh = self.identity.mesh(&self.config.mesh, joined.addresses);
         let copied_key = CopiedKey::new(self.identity.run_statements());
-        self.tell_core(copied_key.superseded.subscribe(), |epoch| ToCore::Superseded(epoch.0));
+        self.tell_privileged(copied_key.superseded.subscribe(), |epoch| ToPrivileged::Superseded(epoch.0));
         let (mut hub, HubChannels { host_changes, updates, map }) =
             Hub::new(mesh, joined.hub, metrics, copied_key, state.roster.clone());
         if let Some(host) = &self.config.host {
@@ -215,7 +222,7 @@ impl Peer<'_> {
             hub.local_facts.stopped_before.clone_from(&state.stopped_sources);
         }
         hub.awaits_first_facts = self.config.host.is_some() && self.identity.has_run_before();
-        self.tell_core(hub.flows_to_mark.subscribe(), |marks| ToCore::Marks(marks.take()));
+        self.tell_privileged(hub.flows_to_mark.subscribe(), |marks| ToPrivileged::Marks(marks.take()));
         let faults = hub.faults.subscribe();
         let stop = self.tasks.stop();
         self.tasks.spawn_blocking(move || {
@@ -272,7 +279,7 @@ impl Peer<'_> {
         results: watch::Sender<Arc<CheckResults>>,
     ) {
         let (connections, known_connections) = watch::channel(CheckConnections::default());
-        self.tell_core(known_connections, |connections| ToCore::Checks(connections.clone()));
+        self.tell_privileged(known_connections, |connections| ToPrivileged::Checks(connections.clone()));
         let rpc = Rpc {
             own: self.id.to_string(),
             cluster: mesh.map.cluster.clone(),
@@ -296,7 +303,7 @@ impl Peer<'_> {
         self.tasks.spawn(task.run(self.tasks.stop()));
     }
 
-    fn start_judge(
+    fn start_detector(
         &mut self,
         host: &HostConfig,
         mesh: &MeshChannels,
@@ -304,11 +311,11 @@ impl Peer<'_> {
         settings: ui::SharedSettings,
     ) -> mpsc::Sender<Observations> {
         let (input, observations) = mpsc::channel(1);
-        let judge = JudgeTask {
+        let detector = DetectorTask {
             own: self.id.clone(),
             cluster: mesh.map.cluster.clone(),
             observations,
-            core: self.core.clone(),
+            privileged: self.privileged.clone(),
             timing: host.timing,
             alerts: host.alerts.clone(),
             faults: mesh.faults.clone(),
@@ -317,7 +324,7 @@ impl Peer<'_> {
             updates: mesh.updates.clone(),
             recording: self.recording.take(),
         };
-        self.tasks.spawn_until_stopped(judge.run());
+        self.tasks.spawn_until_stopped(detector.run());
         input
     }
 
@@ -338,11 +345,11 @@ impl Peer<'_> {
     }
 }
 
-/// With a judge, its responses show the core that the front works.
-async fn report_life(core: mpsc::Sender<ToCore>) {
+/// With a detector, its responses show the privileged process that the sandboxed process works.
+async fn report_life(privileged: mpsc::Sender<ToPrivileged>) {
     loop {
         tokio::time::sleep(ALIVE_EVERY).await;
-        if core.send(ToCore::Alive).await.is_err() {
+        if privileged.send(ToPrivileged::Alive).await.is_err() {
             return;
         }
     }

@@ -1,4 +1,4 @@
-//! A real core, whose front is another run of the same test.
+//! A real privileged process, whose sandboxed process is another run of the same test.
 
 mod needs_root;
 
@@ -31,16 +31,18 @@ pub(crate) fn config(state_dir: &Path, mesh: Membership) -> Config {
         history: crate::shared::config::HistoryConfig::default(),
         notify: crate::shared::config::NotifyConfig::default(),
         demo: None,
-        front_arguments: [std::thread::current().name().unwrap(), "--exact", "--nocapture"].map(str::to_owned).into(),
+        sandboxed_arguments: [std::thread::current().name().unwrap(), "--exact", "--nocapture"]
+            .map(str::to_owned)
+            .into(),
         supervision: crate::shared::config::Supervision::default(),
     }
 }
 
-/// If a core has started this process, runs `front` in place of the rest of the test.
-pub(crate) fn in_front(front: impl AsyncFnOnce() + Send + 'static) {
+/// If a privileged process has started this process, runs `sandboxed` in place of the rest of the test.
+pub(crate) fn in_sandboxed(sandboxed: impl AsyncFnOnce() + Send + 'static) {
     if socket_type(io::stdin()) == Ok(SocketType::SEQPACKET) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let result = std::thread::spawn(move || runtime.block_on(front())).join();
+        let result = std::thread::spawn(move || runtime.block_on(sandboxed())).join();
         std::process::exit(result.is_err().into());
     }
 }

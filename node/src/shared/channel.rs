@@ -1,7 +1,8 @@
-//! The channel between the core and the front of a peer. `docs/design/security.md` says what each side may learn.
+//! The channel between the privileged and the sandboxed process of a peer. `docs/design/security.md` says what each side may learn.
 //!
-//! The standard input of the front is a socket that carries only descriptors. The first one is the socket for messages, and the second one takes the listening sockets of the front. Each message is
-//! CBOR after its length in four bytes. The first is the setup, which says which descriptors follow. All later ones are HTTP connections.
+//! The standard input of the sandboxed process is a socket that carries only descriptors. The first one is the socket for messages, and
+//! the second one takes the listening sockets of the sandboxed process. Each message is CBOR after its length in four bytes. The first is
+//! the setup, which says which descriptors follow. All later ones are HTTP connections.
 
 mod connections;
 mod messages;
@@ -20,11 +21,11 @@ use tokio::time::timeout;
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
 pub(crate) use connections::link;
-pub(crate) use messages::{EncodedChange, HostChanges, Observations, ToFront};
-pub use messages::{MeshHints, Started, ToCore, Wanted};
+pub(crate) use messages::{EncodedChange, HostChanges, Observations, ToSandboxed};
+pub use messages::{MeshHints, Started, ToPrivileged, Wanted};
 
-/// Maximum size of a message to the core. The largest one has all revocations, in about 2 MB. A longer one ends the front.
-pub(crate) const TO_CORE_BYTES_MAX: usize = 4 << 20;
+/// Maximum size of a message to the privileged process. The largest one has all revocations, in about 2 MB. A longer one ends the sandboxed process.
+pub(crate) const TO_PRIVILEGED_BYTES_MAX: usize = 4 << 20;
 
 /// Maximum number of messages or connections that wait in one direction. If there are more, their senders wait.
 pub(crate) const QUEUE_MAX: usize = 16;

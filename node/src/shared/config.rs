@@ -28,7 +28,7 @@ pub struct Config {
     pub probes: Option<ProbeConfig>,
     /// Name to show instead of the machine's host name.
     pub hostname: Option<String>,
-    /// Under which names the web server responds, and which proxies it trusts. Its strangers are those of the mesh.
+    /// Under which names the web server responds, and which proxies it trusts. Its untrusted addresses are those of the mesh.
     pub access: Access,
     /// The limits of what people can do on this host, and the ways to log in.
     pub control: ControlConfig,
@@ -40,8 +40,8 @@ pub struct Config {
     pub notify: NotifyConfig,
     /// Shows a synthetic cluster instead of the hosts of the mesh.
     pub demo: Option<DemoConfig>,
-    /// With these arguments, this program runs a [`Front`](crate::Front).
-    pub front_arguments: Vec<String>,
+    /// With these arguments, this program runs a [`SandboxedProcess`](crate::SandboxedProcess).
+    pub sandboxed_arguments: Vec<String>,
     /// Tells why the peer stops, and whether it works.
     pub supervision: Supervision,
 }

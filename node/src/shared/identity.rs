@@ -1,4 +1,4 @@
-//! The identity of a peer, as its front has it. Only the core can store a change of it.
+//! The identity of a peer, as its sandboxed process has it. Only the privileged process can store a change of it.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::net::SocketAddr;
@@ -20,16 +20,16 @@ use crate::shared::{FORGET_AFTER, VERSION, agent, replica_limits};
 pub(crate) const MESH_TIME_AT_START: Time = Duration::from_secs(24 * 3600);
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct FrontIdentity {
+pub(crate) struct SandboxedIdentity {
     /// In the protobuf encoding of libp2p.
     key: Vec<u8>,
     epoch: u64,
     run_secret: [u8; 32],
-    /// Whether the core has replaced the key since its start.
+    /// Whether the privileged process has replaced the key since its start.
     pub(crate) has_new_key: bool,
 }
 
-impl FrontIdentity {
+impl SandboxedIdentity {
     pub(crate) fn of(identity: &Identity, first_peer: PeerId) -> Self {
         Self {
             key: identity.keypair().to_protobuf_encoding().expect("an ed25519 key has an encoding"),
@@ -45,7 +45,7 @@ impl FrontIdentity {
     }
 
     pub(crate) fn keypair(&self) -> Keypair {
-        Keypair::from_protobuf_encoding(&self.key).expect("the core has encoded it")
+        Keypair::from_protobuf_encoding(&self.key).expect("the privileged process has encoded it")
     }
 
     pub(crate) fn peer(&self) -> PeerId {

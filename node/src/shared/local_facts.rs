@@ -1,5 +1,5 @@
-//! The current facts of this host, from all probes, and the changes that are not published yet. The core has those of
-//! the probes. The front has those of its own sources, such as the checks, and the status of all sources.
+//! The current facts of this host, from all probes, and the changes that are not published yet. The privileged process has those of
+//! the probes. The sandboxed process has those of its own sources, such as the checks, and the status of all sources.
 //!
 //! Several sources describe containers: the process probe, which finds them by their cgroups, and each container runtime. The
 //! description by a runtime has priority. These rules keep each running container on the map, whatever happens to its runtime:
@@ -42,13 +42,13 @@ const STALLED: &str = "it has not finished a round for several intervals: what i
 pub(crate) struct LocalFacts {
     facts_by_probe: BTreeMap<SourceId, BTreeMap<FactKey, Fact>>,
     status: ProbeStatus,
-    /// In the front: the status of the sources in the core.
-    core_status: ProbeStatus,
+    /// In the sandboxed process: the status of the sources in the privileged process.
+    privileged_status: ProbeStatus,
     /// Sources that have stopped finishing their rounds.
     stalled: BTreeSet<SourceId>,
     /// Sources that have worked in this run.
     worked: BTreeSet<SourceId>,
-    /// In the front: the names of the sources that had stopped working in the last run. A restart does not repair them.
+    /// In the sandboxed process: the names of the sources that had stopped working in the last run. A restart does not repair them.
     pub(crate) stopped_before: BTreeSet<String>,
     costs: BTreeMap<SourceId, u32>,
     losses: BTreeMap<SourceId, u64>,
@@ -114,8 +114,8 @@ impl LocalFacts {
         std::mem::take(&mut self.metrics)
     }
 
-    pub(crate) fn set_core_status(&mut self, status: ProbeStatus) {
-        self.core_status = status;
+    pub(crate) fn set_privileged_status(&mut self, status: ProbeStatus) {
+        self.privileged_status = status;
         self.changed_keys.insert(FactKey::Status);
     }
 
@@ -317,8 +317,8 @@ impl LocalFacts {
             })
         };
         status.stopped = self.worked.union(&self.stalled).filter(has_stopped).map(SourceId::to_string).collect();
-        status.stopped.extend(self.core_status.stopped.iter().cloned());
-        status.sources.extend(self.core_status.sources.clone());
+        status.stopped.extend(self.privileged_status.stopped.iter().cloned());
+        status.sources.extend(self.privileged_status.sources.clone());
         let is_still_off = |name: &&String| {
             status.sources.get(*name).is_some_and(|it| it.state == SourceState::Off && !it.is_unused())
         };

@@ -1,7 +1,7 @@
 //! The JSON files in the state directory that a peer can do without.
 //!
-//! A disk that is full, read-only or frozen is a reason to notify. So the front never waits for a write, and the core keeps a copy of its
-//! files in memory, for the next front.
+//! A disk that is full, read-only or frozen is a reason to notify. So the sandboxed process never waits for a write, and the privileged
+//! process keeps a copy of its files in memory, for the next sandboxed process.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use crate::shared::channel::ToCore;
+use crate::shared::channel::ToPrivileged;
 
 /// Maximum size of a file that is read.
 const BYTES_MAX: u64 = 32 << 20;
@@ -23,16 +23,16 @@ const BYTES_MAX: u64 = 32 << 20;
 /// Time until a failed write is repeated.
 const RETRY: Duration = Duration::from_secs(30);
 
-/// The core keeps no copy of a larger file.
+/// The privileged process keeps no copy of a larger file.
 const COPY_BYTES_MAX: usize = 2 << 20;
 
-/// Maximum size of all copies in the core, with their names.
+/// Maximum size of all copies in the privileged process, with their names.
 const COPIES_BYTES_MAX: usize = 8 << 20;
 
 /// Maximum number of these copies.
 const COPIES_MAX: usize = 64;
 
-/// The files of the front. All clones share them.
+/// The files of the sandboxed process. All clones share them.
 #[derive(Clone, Debug)]
 pub(crate) struct StateFiles {
     directory: StateDir,
@@ -45,11 +45,11 @@ struct Files {
     contents: BTreeMap<String, Arc<str>>,
     /// The names of those that the disk lacks.
     unsaved: BTreeSet<String>,
-    /// The names of those that the core lacks.
+    /// The names of those that the privileged process lacks.
     uncopied: BTreeSet<String>,
 }
 
-/// The files of the last front, in the core. Their names and contents mean nothing there.
+/// The files of the last sandboxed process, in the privileged process. Their names and contents mean nothing there.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct FileCopies(BTreeMap<String, String>);
 
@@ -123,8 +123,8 @@ impl StateFiles {
         }
     }
 
-    /// Sends the changed files to the core. Runs until the core has ended.
-    pub(crate) async fn copy(self, core: mpsc::Sender<ToCore>) {
+    /// Sends the changed files to the privileged process. Runs until the privileged process has ended.
+    pub(crate) async fn copy(self, privileged: mpsc::Sender<ToPrivileged>) {
         loop {
             let changed = self.wait_for(|files| &files.uncopied).await;
             self.files.send_modify(|files| {
@@ -132,7 +132,7 @@ impl StateFiles {
             });
             for (name, content) in changed {
                 let content = (content.len() <= COPY_BYTES_MAX).then(|| content.to_string());
-                if core.send(ToCore::File { name, content }).await.is_err() {
+                if privileged.send(ToPrivileged::File { name, content }).await.is_err() {
                     return;
                 }
             }
@@ -159,7 +159,7 @@ impl StateFiles {
 }
 
 impl FileCopies {
-    /// Replaces a copy. Without a content, or without room for it, the next front reads the file.
+    /// Replaces a copy. Without a content, or without room for it, the next sandboxed process reads the file.
     pub(crate) fn set(&mut self, name: String, content: Option<String>) {
         self.0.remove(&name);
         let bytes: usize = self.0.iter().map(|(name, content)| name.len() + content.len()).sum();
@@ -175,7 +175,7 @@ pub(crate) fn json(content: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(content).expect("plain data")
 }
 
-/// Reads a file of the core. A missing or damaged file counts as empty.
+/// Reads a file of the privileged process. A missing or damaged file counts as empty.
 pub(crate) fn read<T: DeserializeOwned + Default>(directory: &StateDir, name: &str) -> T {
     read_text(directory, name).map(|content| parse(name, &content)).unwrap_or_default()
 }
@@ -195,16 +195,16 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_next_front_gets_the_files_that_the_disk_has_refused_and_writes_them_later() {
+    async fn the_next_sandboxed_process_gets_the_files_that_the_disk_has_refused_and_writes_them_later() {
         let (_guard, first) = StateFiles::temporary();
         first.directory.write("old", 0o600, b"1").unwrap();
         assert_eq!(first.read::<u8>("old"), 1);
         first.write("new", &2);
-        let (core, mut messages) = mpsc::channel(1);
-        tokio::spawn(first.copy(core));
+        let (privileged, mut messages) = mpsc::channel(1);
+        tokio::spawn(first.copy(privileged));
         let mut copies = FileCopies::default();
         while copies.0.len() < 2 {
-            let Some(ToCore::File { name, content }) = messages.recv().await else { panic!("no file") };
+            let Some(ToPrivileged::File { name, content }) = messages.recv().await else { panic!("no file") };
             copies.set(name, content);
         }
 
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hostile_front_cannot_fill_the_memory_of_the_core() {
+    fn a_hostile_sandboxed_process_cannot_fill_the_memory_of_the_privileged_process() {
         for bytes in [1, COPY_BYTES_MAX] {
             let mut copies = FileCopies::default();
             (0..100).for_each(|number| copies.set(number.to_string(), Some("x".repeat(bytes))));

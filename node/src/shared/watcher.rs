@@ -6,8 +6,8 @@ use topology::model::fact::WatchOffer;
 use topology::model::graph::HostGraph;
 use topology::{Cluster, ClusterId, HostId};
 
-use crate::shared::duty;
-use crate::shared::duty::Role;
+use crate::shared::leader_election;
+use crate::shared::leader_election::Role;
 
 /// For each cluster of the host `own`, the best offer of the other hosts.
 pub(crate) fn best_offers(cluster: &Cluster, own: &HostGraph) -> BTreeMap<ClusterId, (HostId, WatchOffer)> {
@@ -28,12 +28,12 @@ pub(crate) fn watcher_of<'a>(
 ) -> Option<&'a HostId> {
     let rank = |(peer, offer): (&'a HostId, WatchOffer)| {
         let (role, is_failing) = match offer {
-            WatchOffer::Watches => (Role::Holder, false),
-            WatchOffer::Fails => (Role::Holder, true),
+            WatchOffer::Watches => (Role::Leader, false),
+            WatchOffer::Fails => (Role::Leader, true),
             WatchOffer::Standby => (Role::Standby, false),
             WatchOffer::None => return None,
         };
-        Some((duty::rank(cluster.as_str(), peer, role, is_failing), peer))
+        Some((leader_election::rank(cluster.as_str(), peer, role, is_failing), peer))
     };
     offers.filter_map(rank).min().map(|(_, peer)| peer)
 }

@@ -1,4 +1,5 @@
-//! Decodes any bytes as a message from the front to the core, and uses those parts with which the core computes.
+//! Decodes any bytes as a message from the sandboxed process to the privileged process, and uses those parts with which the privileged
+//! process computes.
 //!
 //! A fuzzer can hardly guess the names of fields, so the first byte chooses a sample message, or none. The rest are edits: a position and
 //! its new byte. Without a sample, the rest is the message.
@@ -7,9 +8,9 @@
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use diagnosis::{LogJudge, LogReading, LogRequest, Moment};
+use diagnosis::{LogDetector, LogReading, LogRequest, Moment};
 use libfuzzer_sys::fuzz_target;
-use node::channel::{ToCore, Wanted, decode, encode};
+use node::channel::{ToPrivileged, Wanted, decode, encode};
 use serde_json::json;
 use topology::model::fact::{Container, ContainerState, Fact};
 use topology::model::graph::{FactChange, HostGraph};
@@ -28,15 +29,17 @@ static SAMPLES: LazyLock<Vec<Vec<u8>>> = LazyLock::new(|| {
         json!({ "Started": { "mesh": { "pid": 7, "listen": ["[::]:4030"] }, "sandbox_gaps": ["none"] } }),
         json!({ "Revocations": ["v4.public.a"] }),
     ];
-    samples.map(|sample| encode(&serde_json::from_value::<ToCore>(sample).expect("a message")).split_off(4)).into()
+    samples
+        .map(|sample| encode(&serde_json::from_value::<ToPrivileged>(sample).expect("a message")).split_off(4))
+        .into()
 });
 
 fuzz_target!(|input: &[u8]| {
     let [number, rest @ ..] = input else { return };
     let sample = SAMPLES.get(usize::from(*number) % (SAMPLES.len() + 1));
     match decode(&sample.map_or_else(|| rest.to_vec(), |sample| edited(sample, rest))) {
-        Ok(ToCore::Wanted(wanted)) => judge_logs(&wanted),
-        Ok(ToCore::Internet(internet)) => {
+        Ok(ToPrivileged::Wanted(wanted)) => evaluate_logs(&wanted),
+        Ok(ToPrivileged::Internet(internet)) => {
             for address in ["8.8.8.8", "2001:db9::1"] {
                 let _ = internet.contains(address.parse().expect("an address"), &["a.test"]);
             }
@@ -53,7 +56,7 @@ fn edited(sample: &[u8], edits: &[u8]) -> Vec<u8> {
     bytes
 }
 
-fn judge_logs(wanted: &Wanted) {
+fn evaluate_logs(wanted: &Wanted) {
     let id = ContainerId::new("db").expect("an ID");
     let mut graph = HostGraph::new(HostId::new("a").expect("an ID"));
     graph.apply([FactChange::put(Fact::Container(Container {
@@ -61,11 +64,11 @@ fn judge_logs(wanted: &Wanted) {
         state: ContainerState::Running,
         ..Container::new(id.clone())
     }))]);
-    let mut judge = LogJudge::default();
-    judge.plan(NOW, &Timing::REAL, &graph, &wanted.logs);
-    assert!(judge.requests().iter().all(|LogRequest { container, .. }| *container == id));
+    let mut detector = LogDetector::default();
+    detector.plan(NOW, &Timing::REAL, &graph, &wanted.logs);
+    assert!(detector.requests().iter().all(|LogRequest { container, .. }| *container == id));
     let line = logs::Line { time: NOW.at.exact(), text: "ERROR secret".to_owned(), ..logs::Line::default() };
-    let findings =
-        judge.take(NOW, &[LogReading { container: id, lines: vec![line], has_start: true, health_check: Vec::new() }]);
+    let findings = detector
+        .take(NOW, &[LogReading { container: id, lines: vec![line], has_start: true, health_check: Vec::new() }]);
     assert!(!format!("{findings:?}").contains("ERROR secret"));
 }

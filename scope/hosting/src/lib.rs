@@ -36,7 +36,7 @@ use ipnet::IpNet;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
-use ui::hosted::Front;
+use ui::hosted::Gateway;
 
 pub use ui::hosted::MEMBER_SESSION_MAX;
 pub use ui::{CertificateError, Tls};
@@ -104,7 +104,7 @@ pub async fn run(
         .map(|port| tokio_util::task::AbortOnDropHandle::new(tokio::spawn(monitoring::serve(port, monitored.clone()))));
     let redirect = ui::RedirectUrl::new(format!("{url}{}", routes::SIGNED_IN)).ok();
     let single_sign_on = provider.map(|provider| ui::SingleSignOn { provider: Arc::new(provider), redirect });
-    let front = Arc::new(Front::new(tls.as_ref(), trusted_proxies.clone(), single_sign_on, stop.clone())?);
+    let gateway = Arc::new(Gateway::new(tls.as_ref(), trusted_proxies.clone(), single_sign_on, stop.clone())?);
     let directory = Directory::follow(accounts.clone(), stop.clone()).await?;
     let (accepted, from_processes) = mpsc::channel(process_port::ACCEPTED_MAX);
     let (processes, own_row) = match process_port {
@@ -113,7 +113,7 @@ pub async fn run(
             tokio::spawn(stop.clone().run_until_cancelled_owned(process_port::accept(
                 listener,
                 secret.clone(),
-                front.clone(),
+                gateway.clone(),
                 accepted,
             )));
             let ProcessList { addresses, task } = ProcessList::join(accounts.clone(), address, stop.clone()).await?;
@@ -126,11 +126,11 @@ pub async fn run(
     let tenants =
         Tenants::new(running_tenant::Settings { access, accounts, url: url.clone(), pauses, version }, stop.clone());
     let https_url = tls.is_some().then_some(url);
-    let routes = Arc::new(Routes { front, directory, processes, tenants, https_url });
+    let routes = Arc::new(Routes { gateway, directory, processes, tenants, https_url });
     monitored.routes.get_or_init(|| routes.clone());
     ready();
     tokio::join!(
-        routes.front.serve(listener, from_processes, routes.clone().into_router()),
+        routes.gateway.serve(listener, from_processes, routes.clone().into_router()),
         stop.run_until_cancelled(routes.tenants.maintain(&routes.directory, &routes.processes)),
         stop.run_until_cancelled(routes.tenants.follow_database(&routes.directory, &routes.processes)),
     );

@@ -8,9 +8,9 @@ use rpc::streams::ByteStream;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tracing::{debug, warn};
-use ui::hosted::Front;
+use ui::hosted::Gateway;
 
-/// Maximum number of authenticated connections that wait for the front.
+/// Maximum number of authenticated connections that wait for the gateway.
 pub(crate) const ACCEPTED_MAX: usize = 64;
 
 /// Pause after `accept` failed. The usual reason is a lack of file descriptors, which is temporary.
@@ -20,7 +20,7 @@ const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 pub(crate) async fn accept(
     listener: TcpListener,
     secret: TokenSecret,
-    front: Arc<Front>,
+    gateway: Arc<Gateway>,
     accepted: mpsc::Sender<Box<dyn ByteStream>>,
 ) {
     loop {
@@ -32,7 +32,7 @@ pub(crate) async fn accept(
                 continue;
             }
         };
-        let Some(permit) = front.permit(from.ip()) else { continue };
+        let Some(permit) = gateway.permit(from.ip()) else { continue };
         _ = socket.set_nodelay(true);
         let secret = secret.clone();
         let accepted = accepted.clone();

@@ -14,7 +14,7 @@ use axum::routing::{any, get};
 use axum::{Json, Router};
 use gossip_net::service::{ServiceUrl, TenantId, TokenId, websocket_accept};
 use serde_json::{Value, json};
-use ui::hosted::{Front, RequestPermit};
+use ui::hosted::{Gateway, RequestPermit};
 
 use crate::forward::ForwardedRequest;
 use crate::processes::{NoResponse, Processes};
@@ -36,7 +36,7 @@ const WELCOME: &str =
 
 /// Everything that the routes need.
 pub(crate) struct Routes {
-    pub(crate) front: Arc<Front>,
+    pub(crate) gateway: Arc<Gateway>,
     pub(crate) directory: Directory,
     pub(crate) processes: Processes,
     pub(crate) tenants: Tenants,
@@ -74,7 +74,7 @@ impl Routes {
         if owners.is_empty() {
             return None;
         }
-        let forwarded = match ForwardedRequest::new(request, uri, self.front.sender(request)) {
+        let forwarded = match ForwardedRequest::new(request, uri, self.gateway.sender(request)) {
             Ok(forwarded) => forwarded,
             Err(refusal) => return Some(Err(refusal)),
         };
@@ -104,8 +104,8 @@ impl Routes {
         if let Some(response) = self.forward(tenant.id, &mut request, uri).await {
             return response;
         }
-        let address = self.front.sender(&request).address;
-        let permit = request.extensions_mut().remove::<RequestPermit>().expect("the front adds it to each request");
+        let address = self.gateway.sender(&request).address;
+        let permit = request.extensions_mut().remove::<RequestPermit>().expect("the gateway adds it to each request");
         let peer = NewPeer { upgrade: hyper::upgrade::on(request), permit, address, token, secret, role };
         tokio::spawn(self.tenants.get(&tenant).serve_peer(peer));
         let upgrade = [(CONNECTION, "upgrade"), (UPGRADE, "websocket")];
@@ -129,16 +129,16 @@ async fn show_tenant(State(routes): State<Arc<Routes>>, mut request: Request) ->
     let (name, below) = split_tenant(&uri).ok_or(Refusal::NoRoute)?;
     let tenant = routes.find(|directory| directory.by_name(name)).await.ok_or(Refusal::UnknownName)?;
     *request.uri_mut() = below;
-    if Front::is_sign_in(request.uri().path()) {
+    if Gateway::is_sign_in(request.uri().path()) {
         let members = ui::hosted::TenantMembers {
             name: tenant.name.clone(),
             key: tenant.token_key(),
             members: tenant.members.clone(),
         };
-        return Ok(routes.front.sign_in(request, members).await);
+        return Ok(routes.gateway.sign_in(request, members).await);
     }
     let is_revoked = |login| tenant.revoked_tokens.iter().any(|(id, _)| *id == login);
-    let mut request = match routes.front.admit(request, || tenant.token_key(), is_revoked).await {
+    let mut request = match routes.gateway.admit(request, || tenant.token_key(), is_revoked).await {
         ControlFlow::Continue(request) => request,
         ControlFlow::Break(response) => return Ok(response),
     };
@@ -184,7 +184,7 @@ async fn health(State(routes): State<Arc<Routes>>) -> Json<Value> {
 
 /// If the service has a certificate, leads browsers to HTTPS, and refuses other unencrypted requests.
 async fn require_https(State(routes): State<Arc<Routes>>, request: Request, next: Next) -> Response {
-    let Some(url) = routes.https_url.as_ref().filter(|_| !routes.front.sender(&request).is_private) else {
+    let Some(url) = routes.https_url.as_ref().filter(|_| !routes.gateway.sender(&request).is_private) else {
         return next.run(request).await;
     };
     match request.uri().path_and_query().map_or("/", PathAndQuery::as_str) {

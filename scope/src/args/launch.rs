@@ -117,7 +117,8 @@ pub(crate) struct LaunchArgs {
 
     /// Read the API server of Kubernetes with the current context of this file [default: the service account of the pod, if there is one]
     ///
-    /// scope reads pods, workloads, Services, Ingresses, network policies, nodes and events. The name of this host must be that of its node, see --hostname.
+    /// scope reads pods, workloads, Services, Ingresses, network policies, nodes and events. The name of this host must be that of its
+    /// node, see --hostname.
     #[arg(long, env = "SCOPE_KUBECONFIG", value_name = "FILE", conflicts_with = "no_orchestrators")]
     pub(crate) kubeconfig: Option<PathBuf>,
 
@@ -169,7 +170,7 @@ pub(crate) struct LaunchArgs {
 
     /// Append the inputs of the diagnosis to FILE, so that a wrong diagnosis can be replayed
     ///
-    /// The file has names, addresses and figures, but no command lines, values of variables or paths of mounts. It also gets
+    /// The file has names, addresses and metrics, but no command lines, values of variables or paths of mounts. It also gets
     /// the logs of all containers and applications, with masked secrets. It needs up to 256 MB.
     #[arg(long, value_name = "FILE", env = "SCOPE_RECORD_DIAGNOSIS", conflicts_with_all = ["no_probe", "demo", "container"])]
     pub(crate) record_diagnosis: Option<PathBuf>,

@@ -92,7 +92,7 @@ impl HostRequests {
     }
 }
 
-/// The ID comes from the map. Without its encoding, a hostile front could choose the route that root calls.
+/// The ID comes from the map. Without its encoding, a hostile sandboxed process could choose the route that root calls.
 fn path_on(host: &str, path: &str) -> String {
     format!("/api/hosts/{}/{path}", encoded(host))
 }

@@ -11,7 +11,7 @@ use serde::Serialize;
 use topology::describe::detail::{ConnectionTable, EdgeMetrics};
 use topology::model::fact::{Failure, SymptomEndpoint};
 use topology::model::kind::Kind;
-use topology::model::metrics::RequestFigures;
+use topology::model::metrics::RequestMetrics;
 use topology::model::units::{latency, size};
 
 use crate::args::EdgesArgs;
@@ -47,7 +47,7 @@ struct Edge {
     received: Option<u64>,
     /// Absent if no host has seen a request.
     #[serde(skip_serializing_if = "Option::is_none")]
-    requests: Option<RequestFigures>,
+    requests: Option<RequestMetrics>,
     /// Absent unless new connections fail.
     #[serde(skip_serializing_if = "Option::is_none")]
     failing: Option<Failing>,
@@ -173,7 +173,7 @@ fn of_container(id: &str, tables: &[ConnectionTable], names: &BTreeMap<String, S
     .collect()
 }
 
-/// The notes after the figures of an edge: its failing connections, and the trouble of its requests.
+/// The notes after the metrics of an edge: its failing connections, and the trouble of its requests.
 fn notes(edge: &Edge) -> String {
     let failing = edge.failing.iter().map(|Failing { destination, failure }| match failure {
         Failure::Refused => format!("FAILING: {destination} refuses connections"),
@@ -186,7 +186,7 @@ fn notes(edge: &Edge) -> String {
     fitted(&notes.join("; "), 2 * NAME_COLUMNS_MAX)
 }
 
-fn notes_of_requests(requests: &RequestFigures) -> impl Iterator<Item = String> {
+fn notes_of_requests(requests: &RequestMetrics) -> impl Iterator<Item = String> {
     let error = requests.error_class.zip(requests.error_code.as_ref()).map(|(class, code)| match class {
         Kind::Expected | Kind::Other => code.clone(),
         class => format!("{class}: {code}"),

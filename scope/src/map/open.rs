@@ -15,7 +15,7 @@ use anyhow::{Context, Result};
 use api::client::LocalPeer;
 use node::map_address::local_url;
 use node::service::UplinkRole;
-use node::{ControlConfig, Membership, Strangers, discovery};
+use node::{ControlConfig, Membership, UntrustedAddresses, discovery};
 use tokio::net::TcpListener;
 use tracing::level_filters::LevelFilter;
 use tracing::warn;
@@ -67,7 +67,11 @@ async fn run(args: OpenArgs, log: log::LogStyle) -> Result<()> {
             None => Membership::Peers(node::MeshConfig {
                 listen: Vec::new(),
                 advertise: Vec::new(),
-                strangers: if operator.is_some() { Strangers::default() } else { Strangers::public_except(Vec::new()) },
+                untrusted: if operator.is_some() {
+                    UntrustedAddresses::default()
+                } else {
+                    UntrustedAddresses::public_except(Vec::new())
+                },
                 secret: operator.map(|key| key.join_secret().clone()),
                 discovery: discovery::Config { peers: args.hosts, dns: None },
             }),
@@ -75,7 +79,7 @@ async fn run(args: OpenArgs, log: log::LogStyle) -> Result<()> {
         // The map of other people's hosts does not stay on this machine. The peer asks a host for the past.
         history: node::HistoryConfig::default(),
         demo: None,
-        front_arguments: crate::peer::front::arguments(log),
+        sandboxed_arguments: crate::peer::sandboxed::arguments(log),
         supervision: node::Supervision::default(),
     };
     let opens_browser = !args.no_browser;

@@ -13,9 +13,9 @@ use api::peers::MeshReport;
 use api::printable::{REASON_COLUMNS_MAX, fitted};
 use api::status::Probe;
 use futures_util::{StreamExt as _, stream};
-use node::Strangers;
+use node::UntrustedAddresses;
 use node::discovery;
-use node::doctor::{self, Check, OwnPort, Verdict};
+use node::doctor::{self, Check, CheckStatus, OwnPort};
 use node::state_dir::StateDir;
 use rustix::fs::{Access, access};
 use serde_json::{Value, json};
@@ -44,7 +44,7 @@ pub(crate) fn doctor(DoctorArgs { json, launch }: DoctorArgs, file: &SettingsFil
     let mut warnings = settings::check::warnings(file);
     warnings.extend(super::secure::operator_key_warning(&file.path));
     if let Err(error) = settings::check::errors(file) {
-        let failed = |mistake: &str| Verdict::Failed.of("settings", format!("the next start will fail: {mistake}"));
+        let failed = |mistake: &str| CheckStatus::Failed.of("settings", format!("the next start will fail: {mistake}"));
         report.print(error.to_string().lines().map(failed))?;
     }
     if let Err(error) = kept_secret::restore(&mut launch)
@@ -52,7 +52,7 @@ pub(crate) fn doctor(DoctorArgs { json, launch }: DoctorArgs, file: &SettingsFil
     {
         warnings.push(error.to_string());
     }
-    report.print(warnings.into_iter().map(|warning| Verdict::Warning.of("settings", warning)))?;
+    report.print(warnings.into_iter().map(|warning| CheckStatus::Warning.of("settings", warning)))?;
     block_on_peer(run(&launch, &mut report))?;
     report.finish()
 }
@@ -66,7 +66,7 @@ async fn run(launch: &LaunchArgs, report: &mut Report) -> Result<()> {
         // It still has its ports, so all further checks would mislead.
         None if let Ok(Some(RunFile { pid, .. })) = RunFile::find(&state_dir) => {
             let reason = format!("process {pid} does not respond: try again in a minute, and then read its log");
-            return report.print([Verdict::Failed.of("peer", reason)]);
+            return report.print([CheckStatus::Failed.of("peer", reason)]);
         }
         None => check_host(launch, &state_dir, report).await?,
     }
@@ -88,10 +88,10 @@ async fn run(launch: &LaunchArgs, report: &mut Report) -> Result<()> {
 /// Checks whether a peer could start.
 async fn check_host(launch: &LaunchArgs, state_dir: &Path, report: &mut Report) -> Result<()> {
     let probes = launch.probes()?;
-    report.print([Verdict::Unused.of("peer", "does not run: `scope launch` starts it")])?;
+    report.print([CheckStatus::Unused.of("peer", "does not run: `scope launch` starts it")])?;
     report.print(probes.is_some().then(check_user))?;
     report.print([check_state_dir(state_dir)])?;
-    report.print((!node::sandbox::has_landlock()).then(|| Verdict::Warning.of("sandbox", node::NO_LANDLOCK)))?;
+    report.print((!node::sandbox::has_landlock()).then(|| CheckStatus::Warning.of("sandbox", node::NO_LANDLOCK)))?;
     if let Some(address) = launch.page() {
         report.print([check_http_port(address).await])?;
     }
@@ -103,9 +103,9 @@ async fn check_host(launch: &LaunchArgs, state_dir: &Path, report: &mut Report) 
 
 fn check_connection(ServiceConnection { url, is_connected, .. }: &ServiceConnection) -> Check {
     if *is_connected {
-        Verdict::Ok.of("service", format!("the peer is connected to {url}"))
+        CheckStatus::Ok.of("service", format!("the peer is connected to {url}"))
     } else {
-        Verdict::Failed.of("service", format!("the peer is not connected to {url}"))
+        CheckStatus::Failed.of("service", format!("the peer is not connected to {url}"))
     }
 }
 
@@ -121,20 +121,20 @@ async fn check_mesh(
     let secret = if launch.mesh.has_secret() { launch.mesh.secret()? } else { flags.mesh.secret()? };
     let peers = if launch.peers.is_empty() { &flags.peers } else { &launch.peers };
     let discovery = flags.mesh.discovery(peers.clone(), "scope-doctor".to_owned())?;
-    let strangers = if secret.is_some() { Strangers::default() } else { flags.mesh.strangers() };
+    let untrusted = if secret.is_some() { UntrustedAddresses::default() } else { flags.mesh.untrusted() };
 
     let listen = running.map_or(&flags.mesh.mesh_addr, |running| &running.mesh.mesh.listen);
-    let (own, check) = OwnPort::open(listen, secret.as_ref(), &strangers).await;
+    let (own, check) = OwnPort::open(listen, secret.as_ref(), &untrusted).await;
     let own = own.map(|own| own.with_settings(&flags.mesh.advertise_addr, state_dir));
     report.print([check])?;
 
     report.begin("Other hosts")?;
     let (checks, mut targets) = if *peers == flags.peers {
-        doctor::check_names(&discovery, &strangers).await
+        doctor::check_names(&discovery, &untrusted).await
     } else {
         // The running peer admits its own PEERs, and not those of this command.
-        doctor::check_names(&discovery::Config { peers: flags.peers.clone(), dns: None }, &strangers).await;
-        doctor::check_names(&discovery, &Strangers::default()).await
+        doctor::check_names(&discovery::Config { peers: flags.peers.clone(), dns: None }, &untrusted).await;
+        doctor::check_names(&discovery, &UntrustedAddresses::default()).await
     };
     report.print(checks)?;
     if let Some(running) = running.filter(|_| launch.peers.is_empty()) {
@@ -144,9 +144,9 @@ async fn check_mesh(
     let mut seen = BTreeSet::new();
     targets.iter_mut().for_each(|addresses| addresses.retain(|address| seen.insert(*address)));
     if seen.is_empty() && peers.is_empty() {
-        report.print([Verdict::Unused.of("peers", "no other host is known: `scope doctor HOST` checks one")])?;
+        report.print([CheckStatus::Unused.of("peers", "no other host is known: `scope doctor HOST` checks one")])?;
     }
-    let check = |addresses| doctor::check_addresses(addresses, secret.as_ref(), &strangers, own.as_ref());
+    let check = |addresses| doctor::check_addresses(addresses, secret.as_ref(), &untrusted, own.as_ref());
     let mut results = stream::iter(targets.iter().map(Vec::as_slice)).map(check).buffered(PEERS_AT_ONCE);
     while let Some(checks) = results.next().await {
         report.print(checks)?;
@@ -156,9 +156,10 @@ async fn check_mesh(
 
 fn check_user() -> Check {
     if rustix::process::geteuid().is_root() {
-        Verdict::Ok.of("user", "root")
+        CheckStatus::Ok.of("user", "root")
     } else {
-        Verdict::Failed.of("user", "not root, so connections of other users' processes are missing: use `sudo scope`")
+        CheckStatus::Failed
+            .of("user", "not root, so connections of other users' processes are missing: use `sudo scope`")
     }
 }
 
@@ -166,20 +167,20 @@ fn check_user() -> Check {
 fn check_state_dir(path: &Path) -> Check {
     const SUBJECT: &str = "state";
     if let Err(error) = StateDir::open(path) {
-        return Verdict::Failed.of(SUBJECT, format!("{:#}", anyhow::Error::from(error)));
+        return CheckStatus::Failed.of(SUBJECT, format!("{:#}", anyhow::Error::from(error)));
     }
     let existing = path.ancestors().find(|part| part.exists()).unwrap_or(Path::new("."));
     match access(existing, Access::WRITE_OK) {
-        Ok(()) => Verdict::Ok.of(SUBJECT, format!("{} can be written", path.display())),
-        Err(error) => Verdict::Failed
+        Ok(()) => CheckStatus::Ok.of(SUBJECT, format!("{} can be written", path.display())),
+        Err(error) => CheckStatus::Failed
             .of(SUBJECT, format!("cannot write to {}: {error}: choose another --state-dir", existing.display())),
     }
 }
 
 async fn check_http_port(address: SocketAddr) -> Check {
     match listen(address).await {
-        Ok(_) => Verdict::Ok.of("page port", format!("port {} is free", address.port())),
-        Err(error) => Verdict::Failed.of("page port", error.to_string()),
+        Ok(_) => CheckStatus::Ok.of("page port", format!("port {} is free", address.port())),
+        Err(error) => CheckStatus::Failed.of("page port", error.to_string()),
     }
 }
 
@@ -218,19 +219,19 @@ impl RunningPeer {
         let own = self.probes.iter().filter(|probe| Some(probe.id.as_str()) == us);
         let sources =
             Vec::from_iter(own.flat_map(|probe| &probe.sources).map(|source| (source.name.clone(), source.status())));
-        let problems = self.mesh.mesh.problems.iter().map(|problem| Verdict::Failed.of("peer", problem));
-        [Verdict::Ok.of("peer", format!("runs as process {}", self.pid))]
+        let problems = self.mesh.mesh.problems.iter().map(|problem| CheckStatus::Failed.of("peer", problem));
+        [CheckStatus::Ok.of("peer", format!("runs as process {}", self.pid))]
             .into_iter()
             .chain(problems)
             .chain(
-                self.sandbox_gaps
-                    .is_empty()
-                    .then(|| Verdict::Ok.of("sandbox", "the front process is confined by seccomp and Landlock")),
+                self.sandbox_gaps.is_empty().then(|| {
+                    CheckStatus::Ok.of("sandbox", "the sandboxed process is confined by seccomp and Landlock")
+                }),
             )
-            .chain(self.sandbox_gaps.iter().map(|gap| Verdict::Warning.of("sandbox", gap)))
-            .chain(history::problems(&self.history).map(|problem| Verdict::Warning.of("history", problem)))
+            .chain(self.sandbox_gaps.iter().map(|gap| CheckStatus::Warning.of("sandbox", gap)))
+            .chain(history::problems(&self.history).map(|problem| CheckStatus::Warning.of("history", problem)))
             .chain(doctor::check_statuses(&sources))
-            .chain(self.notify_advice.iter().map(|advice| Verdict::Warning.of("notify", advice)))
+            .chain(self.notify_advice.iter().map(|advice| CheckStatus::Warning.of("notify", advice)))
             .collect()
     }
 
@@ -259,13 +260,13 @@ impl Report {
 
     fn print(&mut self, checks: impl IntoIterator<Item = Check>) -> Result<()> {
         checks.into_iter().try_for_each(|Check { verdict, subject, text }| {
-            self.failures += u64::from(verdict == Verdict::Failed);
-            self.warnings += u64::from(verdict == Verdict::Warning);
+            self.failures += u64::from(verdict == CheckStatus::Failed);
+            self.warnings += u64::from(verdict == CheckStatus::Warning);
             let (verdict, name) = match verdict {
-                Verdict::Ok => ("ok", "ok"),
-                Verdict::Unused => ("-", "unused"),
-                Verdict::Warning => ("warn", "warning"),
-                Verdict::Failed => ("FAIL", "failed"),
+                CheckStatus::Ok => ("ok", "ok"),
+                CheckStatus::Unused => ("-", "unused"),
+                CheckStatus::Warning => ("warn", "warning"),
+                CheckStatus::Failed => ("FAIL", "failed"),
             };
             if let Some(checks) = &mut self.json {
                 checks.push(json!({ "section": self.section, "verdict": name, "subject": subject, "text": text }));

@@ -31,7 +31,8 @@ use crate::settings::{self, Origin, Setting, Settings, ShownSetting, kept_secret
 /// Time between two attempts to write the run file.
 const RUN_FILE_RETRY: Duration = Duration::from_secs(2);
 
-/// After a core was killed, its front holds the ports until the kernel has ended it too. A new peer waits this long for that.
+/// After a privileged process was killed, its sandboxed process holds the ports until the kernel has ended it too. A new peer waits this
+/// long for that.
 const PORT_WAIT_MAX: Duration = Duration::from_secs(3);
 const PORT_RETRY: Duration = Duration::from_millis(100);
 
@@ -134,7 +135,7 @@ async fn run(launch: LaunchArgs, settings: RunSettings, log: log::LogStyle) -> R
         history: launch.history.config(),
         notify: notify(&launch, listener.as_ref())?,
         demo: launch.demo.map(|containers| node::DemoConfig { containers, skipped_s: launch.demo_skip.unwrap_or(0) }),
-        front_arguments: super::front::arguments(log),
+        sandboxed_arguments: super::sandboxed::arguments(log),
         supervision: node::Supervision::default(),
     };
     let announcement = Announcement::new(&launch);
@@ -202,7 +203,7 @@ fn mesh(launch: &LaunchArgs, hostname: &str) -> Result<node::MeshConfig> {
         listen: launch.mesh.mesh_addr.clone(),
         advertise: launch.mesh.advertise_addr.clone(),
         secret,
-        strangers: launch.mesh.strangers(),
+        untrusted: launch.mesh.untrusted(),
         discovery: launch.mesh.discovery(launch.peers.clone(), format!("scope-{hostname}"))?,
     })
 }

@@ -11,7 +11,7 @@ use tracing::warn;
 
 use super::systemd;
 
-/// As `WatchdogSec` of the service. The core replaces a front that hangs for a minute, so this leaves time for that.
+/// As `WatchdogSec` of the service. The privileged process replaces a sandboxed process that hangs for a minute, so this leaves time for that.
 const HUNG_AFTER: Duration = Duration::from_mins(2);
 
 /// Time between two resets of the timers.

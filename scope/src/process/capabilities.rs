@@ -22,7 +22,7 @@ pub(crate) fn needed(launch: &LaunchArgs) -> Set {
     let probes = !launch.no_probe;
     let mut addresses = launch.mesh.mesh_addr.iter().chain([&launch.http_addr]);
     let needs = [
-        // Confine the front. `KILL` also sends signals for people.
+        // Confine the sandboxed process. `KILL` also sends signals for people.
         (true, node::sandbox::CAPABILITIES),
         // Read the processes of all users, also with `hidepid`, and open the sockets of their container runtimes.
         (probes, Set::SYS_PTRACE | Set::DAC_OVERRIDE),

@@ -24,7 +24,7 @@ pub(crate) fn start(format: LogFormat, usual: LevelFilter) -> LogStyle {
     style
 }
 
-/// The settings of a log, which a core passes on to its front.
+/// The settings of a log, which a privileged process passes on to its sandboxed process.
 #[derive(Clone, Copy)]
 pub(crate) struct LogStyle {
     format: LogFormat,

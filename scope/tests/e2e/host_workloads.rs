@@ -272,7 +272,7 @@ fn wait_workloads(api: &Api, names: &[&str], edges: &[(&str, &str)]) {
     }
 }
 
-/// Waits until a server has served clients for long enough that the judge knows of them.
+/// Waits until a server has served clients for long enough that the detector knows of them.
 #[track_caller]
 fn wait_clients(api: &Api, server: &str) {
     let has_client = |view: &View| ensure(view.edges().iter().any(|(_, to)| *to == server), || "no client".to_owned());

@@ -64,7 +64,7 @@ mod arm64 {
 mod without_btf {
     use super::*;
 
-    /// The judge compares requests with earlier ones. Under emulation, the source exceeds its budget, and counts only some of them.
+    /// The detector compares requests with earlier ones. Under emulation, the source exceeds its budget, and counts only some of them.
     const REQUESTS_FOR_A_PAST: u64 = 400;
 
     /// A CGI script that responds with the status in a file.

@@ -50,11 +50,21 @@ fn all_threads_of_a_peer_have_only_the_capabilities_that_its_flags_need() {
         let want = want | Set::SETUID | Set::SETGID | Set::CHOWN | Set::KILL;
         let set = format!("{:016x}", want.bits());
         let is_locked = u8::from(want != all);
-        let core = status_of_threads(peer.process().pid().expect("a core"), "Cap(Bnd|Eff|Prm)|NoNewPrivs");
-        assert_eq!(core, format!("CapBnd: {set} CapEff: {set} CapPrm: {set} NoNewPrivs: {is_locked}"), "{flags:?}");
+        let privileged =
+            status_of_threads(peer.process().pid().expect("a privileged process"), "Cap(Bnd|Eff|Prm)|NoNewPrivs");
+        assert_eq!(
+            privileged,
+            format!("CapBnd: {set} CapEff: {set} CapPrm: {set} NoNewPrivs: {is_locked}"),
+            "{flags:?}"
+        );
         let set = if name == "delta" { Set::NET_BIND_SERVICE.bits() } else { 0 };
-        let front = status_of_threads(peer.front_pid().expect("a front"), "CapPrm|Groups|Seccomp:|Uid");
-        assert_eq!(front, format!("CapPrm: {set:016x} Groups: Seccomp: 2 Uid: 65524 65524 65524 65524"), "{flags:?}");
+        let sandboxed =
+            status_of_threads(peer.sandboxed_pid().expect("a sandboxed process"), "CapPrm|Groups|Seccomp:|Uid");
+        assert_eq!(
+            sandboxed,
+            format!("CapPrm: {set:016x} Groups: Seccomp: 2 Uid: 65524 65524 65524 65524"),
+            "{flags:?}"
+        );
     }
 }
 
@@ -66,20 +76,22 @@ fn status_of_threads(pid: u32, fields: &str) -> String {
 }
 
 #[test]
-fn a_front_that_hangs_is_reported_and_replaced() {
+fn a_sandboxed_process_that_hangs_is_reported_and_replaced() {
     let lab = lab!();
     let host = lab.host("alpha");
     let peer = Peer::launch(&host, &["--no-ebpf"]);
-    let first = peer.front_pid().expect("a front");
+    let first = peer.sandboxed_pid().expect("a sandboxed process");
     testkit::process::send(first, Signal::STOP).expect("root may send signals");
     let report = String::from_utf8(peer::run(&host, "doctor", &[]).stdout).expect("UTF-8");
     assert!(report.contains("does not respond"), "{report}");
-    wait_for("another front", || peer.front_pid().filter(|pid| *pid != first).ok_or_else(|| peer.output()));
+    wait_for("another sandboxed process", || {
+        peer.sandboxed_pid().filter(|pid| *pid != first).ok_or_else(|| peer.output())
+    });
     wait_for("the facts of the probes", || peer.api().view("hosts")?.has(&["alpha"]));
 }
 
 #[test]
-fn only_the_front_listens_and_it_lives_as_long_as_its_core() {
+fn only_the_sandboxed_process_listens_and_it_lives_as_long_as_its_privileged_process() {
     let lab = lab!();
     let host = lab.host("alpha");
     let mut peer = Peer::launch(&host, &["--no-ebpf"]);
@@ -88,18 +100,21 @@ fn only_the_front_listens_and_it_lives_as_long_as_its_core() {
     assert!(sockets.contains("\"scope-front\"") && !sockets.contains("\"scope\""), "{sockets}");
     let id = peer.api().json("/api").expect("a response")["id"].clone();
 
-    let first = peer.front_pid().expect("a front");
+    let first = peer.sandboxed_pid().expect("a sandboxed process");
     testkit::process::send(first, Signal::KILL).expect("root may send signals");
-    wait_for("another front", || peer.front_pid().filter(|pid| *pid != first).ok_or_else(|| peer.output()));
+    wait_for("another sandboxed process", || {
+        peer.sandboxed_pid().filter(|pid| *pid != first).ok_or_else(|| peer.output())
+    });
     peer.wait_serving();
     assert_eq!(peer.api().json("/api").expect("a response")["id"], id);
     wait_for("the facts of the probes", || peer.api().view("hosts")?.has(&["alpha"]));
     assert!(peer.output().contains("SIGKILL"), "{}", peer.output());
 
-    // A stopped front cannot end by itself.
-    testkit::process::send(peer.front_pid().expect("a front"), Signal::STOP).expect("root may send signals");
+    // A stopped sandboxed process cannot end by itself.
+    testkit::process::send(peer.sandboxed_pid().expect("a sandboxed process"), Signal::STOP)
+        .expect("root may send signals");
     peer.process().signal(Signal::KILL);
-    wait_for("the end of the front", || listeners().is_empty().then_some(()).ok_or_else(listeners));
+    wait_for("the end of the sandboxed process", || listeners().is_empty().then_some(()).ok_or_else(listeners));
 }
 
 #[test]

@@ -179,7 +179,7 @@ struct Usage {
 }
 
 fn usage(peer: &mut Peer) -> Usage {
-    let pid = peer.front_pid().expect("the peer runs");
+    let pid = peer.sandboxed_pid().expect("the peer runs");
     let read = |file: &str| fs::read_to_string(format!("/proc/{pid}/{file}")).expect("the peer runs");
     let stat = read("stat");
     let status = read("status");

@@ -32,7 +32,7 @@ fn an_outage_causes_one_notification_and_one_recovery_although_the_sender_is_kil
     let docker = Dockerd::start(&host);
     docker.run("db", &[], &["sleep", "100000"]);
     wait_sender(&mesh.peers);
-    // A working sender keeps the duty, so the host with the container is not killed.
+    // A working sender keeps its role, so the host with the container is not killed.
     let last = Peer::launch(&host, &[&flags[..], &[&mesh.peers[0].api().address().to_string()]].concat());
     wait_for("a standby", || ensure(mode(&last).ends_with("standby"), || mode(&last)));
     let next = |subject: &str| loop {

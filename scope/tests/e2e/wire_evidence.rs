@@ -17,7 +17,7 @@ use crate::queries::wait_line;
 const NGINX: &str = "daemon off; pid /run/nginx.pid; events {} http { access_log off;
     server { listen 443 ssl; ssl_certificate /run/tls.crt; ssl_certificate_key /run/tls.key; return 200; } }";
 
-/// The judge needs 40 requests that are older than its window of 30 seconds.
+/// The detector needs 40 requests that are older than its window of 30 seconds.
 const REQUESTS_FOR_A_PAST: u64 = 60;
 const AGE_OF_A_PAST: Duration = Duration::from_secs(34);
 

@@ -6,15 +6,15 @@
 //! signals ─▶ Judge ─▶ symptoms and reports ═ mesh ═▶ diagnose ─▶ problems ─▶ Tracker ─▶ list, notifications
 //! ```
 //!
-//! - The [`Judge`] remembers what is usual on its host, and publishes a symptom while a signal stays bad.
+//! - The [`Detector`] remembers what is usual on its host, and publishes a symptom while a signal stays bad.
 //! - [`diagnose`] is a function of the cluster alone, so all peers and all past moments agree. It finds the cause of each symptom.
 //! - The [`Tracker`] follows the problems through time, so that an outage remains one entry while its diagnosis changes.
 #![forbid(unsafe_code)]
 
 mod blame;
 mod closeness;
+mod detector;
 mod endpoint;
-mod judge;
 mod problem;
 pub mod recording;
 mod silences;
@@ -24,10 +24,11 @@ mod unknowns;
 mod wording;
 
 pub use blame::diagnose;
-pub use endpoint::{is_use, qualified};
-pub use judge::{
-    Destinations, Judge, LogBaselines, LogFindings, LogInterest, LogJudge, LogReading, LogRequest, Quote, Usual,
+pub use detector::{
+    Baselines, Destinations, Detector, LogBaselines, LogDetector, LogFindings, LogInterest, LogReading, LogRequest,
+    Quote,
 };
+pub use endpoint::{is_use, qualified};
 pub use problem::{Basis, PROBLEMS_MAX, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity};
 pub use silences::{Cause, Silence, SilenceKind, Silences};
 pub use topology::Moment;

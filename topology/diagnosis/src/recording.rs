@@ -1,7 +1,7 @@
 //! The inputs of the diagnosis on one peer, round by round, so that they can be replayed in virtual time.
 //!
-//! A [`Round`] has the signals and the logs that the peer has read, and the changes of the facts of all hosts as this peer has received them. It lacks the results
-//! of the diagnosis, and the texts that it does not read: command lines, variables, mounts and most labels.
+//! A [`Round`] has the signals and the logs that the peer has read, and the changes of the facts of all hosts as this peer has received
+//! them. It lacks the results of the diagnosis, and the texts that it does not read: command lines, variables, mounts and most labels.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -28,7 +28,7 @@ const KEPT_LABELS: [&str; 7] = [
     "io.kubernetes.",
 ];
 
-/// The inputs of one round of one judge.
+/// The inputs of one round of one detector.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Round {
     /// The peer that has recorded it.
@@ -116,7 +116,7 @@ impl HostChanges {
     }
 }
 
-/// Turns the inputs of a judge into [`Round`]s. Its memory grows by at most the size of the rounds.
+/// Turns the inputs of a detector into [`Round`]s. Its memory grows by at most the size of the rounds.
 #[derive(Debug)]
 pub struct Recorder {
     own: HostId,
@@ -133,7 +133,7 @@ impl Recorder {
         Self { own, previous: None, numbers: HashMap::new() }
     }
 
-    /// Records the arguments of one round of the judge.
+    /// Records the arguments of one round of the detector.
     pub fn round(&mut self, at: Timestamp, cluster: &Cluster, signals: &[Signal], logs: &[LogReading]) -> Round {
         let is_first = self.previous.is_none();
         let previous = self.previous.replace(cluster.clone()).unwrap_or_default();

@@ -114,10 +114,10 @@ fn is_about(silence: &Silence, cluster: &Cluster, problem: &Problem) -> bool {
         _ if problem.is_of_lost_hosts() => false,
         SilenceKind::Label => means(&silence.subject, without_rule(&problem.subject)),
         SilenceKind::Maintenance => {
-            // Maintenance of one site does not excuse a fault that also harms other sites or clients.
-            let is_only_harm = problem.sites == [silence.subject.as_str()]
+            // Maintenance of one site does not excuse a fault that also affects other sites or clients.
+            let is_only_impact = problem.sites == [silence.subject.as_str()]
                 && (problem.kind == Kind::SiteDown || problem.affected.is_empty());
-            is_only_harm
+            is_only_impact
                 || silence.subject == problem.subject
                 || includes(&silence.subject, without_rule(&problem.subject))
         }

@@ -79,7 +79,7 @@ impl Statement {
             | SymptomKind::NewErrors
             | SymptomKind::PacketLoss { .. }
             | SymptomKind::PortClosed(_)
-            | SymptomKind::Shifted { .. }
+            | SymptomKind::TrafficAnomaly { .. }
             | SymptomKind::Stalled { .. }
             | SymptomKind::Starved(_) => return None,
         })

@@ -393,7 +393,7 @@ impl Outage {
         self.current.is_some() || self.is_hidden
     }
 
-    /// Whether its cause stands against another description. Only greater harm, or a new fault of its subject, can change it.
+    /// Whether its cause stands against another description. Only a greater impact, or a new fault of its subject, can change it.
     fn is_settled(&self, against: &Problem, now: Moment) -> bool {
         let has_held = self.was_settled || now.uptime - self.explained_at >= SETTLED_AFTER;
         has_held
@@ -481,7 +481,7 @@ impl Outage {
             best.logs.clone_from(&other.logs);
             if other.kind == best.kind && other.before_quote.is_some() {
                 best.summary.clone_from(&other.summary);
-                // Both have the same figures.
+                // Both have the same metrics.
                 best.evidence.clone_from(&other.evidence);
                 best.before_quote.clone_from(&other.before_quote);
             }
@@ -505,13 +505,13 @@ impl Outage {
         }
     }
 
-    /// Continues a missing outage with another subject, if the problem describes the same harm at least as well.
+    /// Continues a missing outage with another subject, if the problem describes the same impact at least as well.
     fn take_as_new_diagnosis(&mut self, problem: &Problem, now: Moment) -> bool {
         let old = &self.best;
         let is_as_sure = problem.basis <= old.basis && (is_guess(old) || !is_guess(problem));
         let was_effect = old.explains.contains(&problem.subject);
-        // The harm of the old subject has ended, a change has lost its link to the harm, or the connections of a network recover one by one.
-        let looks_repaired = has_own_harm(old)
+        // The impact of the old subject has ended, a change has lost its link to the impact, or the connections of a network recover one by one.
+        let looks_repaired = has_own_impact(old)
             || old.basis == Basis::Change
             || (old.kind.is(Tag::LostPackets) && (problem.kind.is(Tag::LostPackets) || is_guess(problem)));
         // No guess replaces a fault that says what is wrong.
@@ -539,13 +539,13 @@ impl Outage {
     /// Hides a former effect for a while, or a new guess about its cause. If it is as severe as the outage, it stands for the outage.
     fn take_as_remains(&mut self, problem: &Problem, now: Moment) -> bool {
         let is_former_effect = self.best.explains(problem) || self.best.id == problem.id;
-        // After lost packets, the late responses of any connection look like harm in its server.
-        let is_new_harm = has_own_harm(problem) && !self.best.kind.is(Tag::LostPackets);
+        // After lost packets, the late responses of any connection look like an impact on its server.
+        let is_new_impact = has_own_impact(problem) && !self.best.kind.is(Tag::LostPackets);
         // After the clients have given up, the edges from an effect to its cause expire. That makes it no outage of its own.
         let is_quiet =
             problem.quiet_since.is_some() && self.current.as_ref().is_none_or(|it| it.severity <= problem.severity);
         let may_be_about_remains =
-            (!self.has_cause || is_quiet) && problem.severity >= self.best.severity && !is_new_harm;
+            (!self.has_cause || is_quiet) && problem.severity >= self.best.severity && !is_new_impact;
         let guessed_for = || self.common_effect(problem).filter(|_| may_be_about_remains);
         let Some(effect) = is_former_effect.then_some(&problem.subject).or_else(guessed_for).cloned() else {
             return false;
@@ -616,7 +616,7 @@ fn is_new_fault_of(old: &Problem, new: &Problem) -> bool {
     is_other_fault && (lacks_cause || (old.is_fault() && old.kind.weight() == new.kind.weight()))
 }
 
-/// Whether scope sees harm in the subject itself, and not only in its clients.
-fn has_own_harm(problem: &Problem) -> bool {
-    problem.steps.first().is_some_and(|step| !step.harm.is_empty())
+/// Whether scope sees an impact on the subject itself, and not only in its clients.
+fn has_own_impact(problem: &Problem) -> bool {
+    problem.steps.first().is_some_and(|step| !step.impact.is_empty())
 }

@@ -33,7 +33,7 @@ fn of_host(host: &HostEntry) -> Vec<String> {
         1 => all.push(format!("The source {} of {name} has stopped working", listed(&graph.status.stopped))),
         _ => all.push(format!("The sources {} of {name} have stopped working", listed(&graph.status.stopped))),
     }
-    let doubtful = graph.checked_sites().filter(|site| site.state == SiteState::Doubtful);
-    all.extend(doubtful.map(|site| format!("{} has failed its last check from {name}", site.url)));
+    let pending = graph.checked_sites().filter(|site| site.state == SiteState::Pending);
+    all.extend(pending.map(|site| format!("{} has failed its last check from {name}", site.url)));
     all
 }

@@ -32,7 +32,7 @@ pub use filter::Filter;
 pub use level::{Level, UnknownLevel};
 pub use line::{Line, LineSplitter, cleaned, without_escapes};
 pub use outline::{Outline, Outliner, Part};
-pub use repetition::{NewErrors, UsualErrors};
+pub use repetition::{ErrorBaseline, NewErrors};
 pub use routine::{LoggedFailure, Routine};
 pub use search_pattern::BadPattern;
 

@@ -24,9 +24,9 @@ const BASELINE_MIN: SignedDuration = SignedDuration::from_mins(5);
 
 /// The kinds of errors that a program logs while it works, each with the times of its first and its last message. They contain no text.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct UsualErrors(Vec<(Template, Timestamp, Timestamp)>);
+pub struct ErrorBaseline(Vec<(Template, Timestamp, Timestamp)>);
 
-impl UsualErrors {
+impl ErrorBaseline {
     /// Adds those in a reading of its log. `now` is the time of the reading.
     pub fn learn(&mut self, lines: &[Line], now: Timestamp) {
         for (message, template) in errors(&messages(lines)) {
@@ -68,7 +68,7 @@ struct NewError {
 
 impl NewErrors {
     /// Adds the errors since `beginning` that were not usual before it. `now` is the time of the reading.
-    pub fn search(&mut self, lines: &[Line], beginning: Timestamp, usual: &UsualErrors, now: Timestamp) {
+    pub fn search(&mut self, lines: &[Line], beginning: Timestamp, usual: &ErrorBaseline, now: Timestamp) {
         let (before, since) = lines.split_at(lines.partition_point(|line| line.time < beginning));
         let mut found: Vec<NewError> = Vec::new();
         for (message, template) in errors(&messages(since)) {

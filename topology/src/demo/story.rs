@@ -74,8 +74,8 @@ pub(super) fn memory_limit(bytes: u64) -> ResourceLimits {
 }
 
 impl Demo {
-    /// The reports and symptoms that the judge of a host would publish now.
-    pub(super) fn judge(&self, host: &DemoHost) -> Vec<Fact> {
+    /// The reports and symptoms that the detector of a host would publish now.
+    pub(super) fn evaluate(&self, host: &DemoHost) -> Vec<Fact> {
         let of_container = |container: &DemoContainer| {
             let subject = endpoint(host, container);
             let report = self.report(container, subject.clone());

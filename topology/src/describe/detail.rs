@@ -119,7 +119,7 @@ pub struct ConnectionRow {
     pub metadata: Vec<TableCell>,
     /// Absent if no host has seen a request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub requests: Option<crate::model::metrics::RequestFigures>,
+    pub requests: Option<crate::model::metrics::RequestMetrics>,
 }
 
 /// One value of a row.

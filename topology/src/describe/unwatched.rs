@@ -9,7 +9,7 @@
 //! - those for the basic services of a network, such as DNS, which usually run on a router;
 //! - closed ones with an address outside the networks of all hosts, which can be left from a removed network of containers;
 //! - those from the first or last address of a network, because a router forwards connections of others with this address;
-//! - those from a public address, because the neighbours of a rented server belong to strangers.
+//! - those from a public address, because the neighbours of a rented server belong to other people.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -158,9 +158,9 @@ impl Contact<'_> {
         let flow = self.flow;
         let is_of_peer = matches!(self.local, Endpoint::Process { process, .. } if process.is_peer());
         let may_be_left_over = flow.remote_has_left || !(flow.open || host_networks.contains(&self.network));
-        let may_be_stranger =
+        let may_be_foreign =
             flow.key.direction == Direction::Incoming && (self.may_be_router() || !address::is_private(self.address));
-        !(is_of_peer || may_be_left_over || may_be_stranger || BASIC_PORTS.contains(&flow.key.port))
+        !(is_of_peer || may_be_left_over || may_be_foreign || BASIC_PORTS.contains(&flow.key.port))
     }
 
     fn may_be_router(&self) -> bool {

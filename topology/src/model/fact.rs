@@ -41,7 +41,7 @@ pub use object_change::{FieldChange, ObjectChange};
 pub use silence::LabelSilence;
 pub use site::{CheckFailure, NotChecked, Site, SiteSource, SiteState};
 pub use symptom::{
-    Degradation, FailingEdge, Failure, Limit, Shift, Stall, Symptom, SymptomEndpoint, SymptomKind, Worse,
+    Anomaly, Degradation, FailingEdge, Failure, Limit, Stall, Symptom, SymptomEndpoint, SymptomKind, Worse,
 };
 pub use workload_report::{Dependency, Traffic, Visibility, WorkloadReport};
 
@@ -70,7 +70,7 @@ pub enum Fact {
     RemoteName(RemoteName),
     /// Rules by which the host's operator names services outside the cluster.
     Services(Vec<ServiceRule>),
-    /// A signal that the host has judged as bad.
+    /// A signal that the host has evaluated as bad.
     Symptom(Symptom),
     /// The dependencies and the last changes of a workload.
     Workload(WorkloadReport),

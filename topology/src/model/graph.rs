@@ -71,7 +71,7 @@ pub struct HostGraph {
     pub names: FactMap<IpAddr, RemoteName>,
     /// Rules by which the host's operator names services outside the cluster.
     pub services: Arc<Vec<ServiceRule>>,
-    /// The signals that the host has judged as bad.
+    /// The signals that the host has evaluated as bad.
     pub symptoms: FactMap<u32, Symptom>,
     /// The dependencies and the last changes of its workloads.
     pub workloads: FactMap<u64, WorkloadReport>,

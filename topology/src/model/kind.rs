@@ -73,7 +73,7 @@ kinds! {
     LookupFailed:         Other,      Sign,          [], "name resolution failed";
     RecordMissing:        Other,      Cause,         [];
     Refused:              Other,      Sign,          [];
-    Shifted:              Other,      Sign,          [Vague];
+    TrafficAnomaly:              Other,      Sign,          [Vague];
     StaleAddress:         Other,      Cause,         [];
     #[serde(alias = "timeout")]
     TimedOut:             Other,      Sign,          [LostPackets], "timed out";

@@ -27,7 +27,7 @@ pub(crate) use flows::KnownCounters;
 pub use flows::{COUNTERS, CounterName, Counters, FlowMetrics, FlowSample};
 pub use limits::LimitUsage;
 pub use request_errors::{ErrorCode, RequestDetails};
-pub use requests::{Histogram, RequestCounts, RequestFigures, RequestProtocol, RequestSample};
+pub use requests::{Histogram, RequestCounts, RequestMetrics, RequestProtocol, RequestSample};
 pub use top::{TOP_ROWS, TopMetrics};
 
 /// Maximum number of blocks of each kind, except flows. With one block every two seconds, this is two minutes.
@@ -399,7 +399,7 @@ impl MetricHistory {
     /// Newest values of a flow. `None` if the newest block does not contain the flow.
     #[must_use]
     pub fn flow(&self, serial: u32) -> Option<FlowSample> {
-        self.flows.as_ref().and_then(|block| block.figures(serial))
+        self.flows.as_ref().and_then(|block| block.of_flow(serial))
     }
 }
 

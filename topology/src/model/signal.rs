@@ -1,4 +1,4 @@
-//! Signals: numbers and states that a host measures all the time, so that it can judge them. They never reach the mesh. A signal that
+//! Signals: numbers and states that a host measures all the time, so that it can evaluate them. They never reach the mesh. A signal that
 //! stays bad becomes a [symptom](super::fact::Symptom).
 
 use std::net::{IpAddr, SocketAddr};
@@ -50,7 +50,7 @@ pub enum Signal {
         /// Its size in bytes.
         max: u64,
     },
-    /// This host has refused connections of a client since the last signal. A probe reports this only for ports that the judge names.
+    /// This host has refused connections of a client since the last signal. A probe reports this only for ports that the detector names.
     Refused {
         /// The address and port that the client has asked for. If this host is a router, they can be those of another machine.
         server: SocketAddr,

@@ -57,11 +57,8 @@ fn fetched_addresses_replace_their_aggregate_in_details() {
         assert_eq!((detail.connections[0].more, detail.aggregating_hosts), (more, [peer("a")].into()));
 
         let edge = EdgeDetail::of_view(&view, &cluster, &NodeId::InternetIn, &web, &fetched).expect("an edge");
-        let open: u32 = edge.relations.iter().filter_map(|relation| relation.traffic.figures.open).sum();
-        assert_eq!(
-            (edge.traffic.figures.open, open, edge.relations.len(), edge.more),
-            (Some(30), 30, want.len(), more)
-        );
+        let open: u32 = edge.relations.iter().filter_map(|relation| relation.traffic.totals.open).sum();
+        assert_eq!((edge.traffic.totals.open, open, edge.relations.len(), edge.more), (Some(30), 30, want.len(), more));
     }
 }
 

@@ -29,13 +29,13 @@ pub(crate) const SHOP: &str = "
     flow 40 -> 203.0.113.9:443
 ";
 
-/// A cluster written as text, with metrics of its flows. A line of `figures` is `HOST SERIAL COLUMN=VALUE …`. The
+/// A cluster written as text, with metrics of its flows. A line of `totals` is `HOST SERIAL COLUMN=VALUE …`. The
 /// column `again` is the number of retransmitted segments.
-pub(crate) fn with_metrics(text: &str, figures: &str) -> ClusterWriter {
+pub(crate) fn with_metrics(text: &str, totals: &str) -> ClusterWriter {
     let mut writer = ClusterWriter::default();
     write(&mut writer, text);
     let mut blocks: BTreeMap<&str, FlowMetrics> = BTreeMap::new();
-    for line in figures.lines().map(str::trim).filter(|line| !line.is_empty()) {
+    for line in totals.lines().map(str::trim).filter(|line| !line.is_empty()) {
         let mut words = line.split_whitespace();
         let host = words.next().expect("a host");
         let serial = words.next().expect("a serial");
@@ -102,7 +102,7 @@ fn edge(cluster: &Cluster, kind: ViewKind, source: &NodeId, target: &NodeId) -> 
 }
 
 /// Metrics as `open/opened sent/received rtt retransmits`; `-` means unknown.
-fn figures(of: &topology::describe::detail::ConnectionMetrics) -> String {
+fn totals(of: &topology::describe::detail::ConnectionMetrics) -> String {
     fn text<V: ToString>(value: Option<V>) -> String {
         value.map_or("-".into(), |value| value.to_string())
     }
@@ -238,7 +238,7 @@ fn the_larger_value_of_both_ends_is_taken() {
     for (case, client, server, want) in cases {
         let cluster = with_metrics(SHOP, &format!("{client}\n{server}")).cluster();
         let edge = edge(&cluster, ViewKind::Containers, &container("client"), &container("web")).expect("an edge");
-        assert_eq!((figures(&edge.traffic.figures).as_str(), edge.traffic.confirmed), (want, true), "{case}");
+        assert_eq!((totals(&edge.traffic.totals).as_str(), edge.traffic.confirmed), (want, true), "{case}");
     }
 }
 
@@ -268,7 +268,7 @@ fn the_clients_number_is_taken_if_its_host_counts_every_connection() {
         let status = ProbeStatus::of(state.map(source).into_iter().collect());
         writer.apply(&peer("a"), [FactChange::put(Fact::Status(status))]);
         let edge = edge(&writer.cluster(), ViewKind::Containers, &container("client"), &container("web"));
-        assert_eq!(figures(&edge.expect("an edge").traffic.figures), want, "{case}");
+        assert_eq!(totals(&edge.expect("an edge").traffic.totals), want, "{case}");
     }
 }
 
@@ -291,7 +291,7 @@ fn uncounted_bytes_are_unknown_and_not_zero() {
         amend(&mut writer, "a", 4, |flow| flow.key.remote = [10, 0, 0, 99].into()); // moves this flow to another edge
         let cluster = writer.cluster();
         let edge = edge(&cluster, ViewKind::Processes, &NodeId::Process(peer("a"), 40), &NodeId::InternetOut);
-        assert_eq!(figures(&edge.expect("an edge").traffic.figures), want, "{case}");
+        assert_eq!(totals(&edge.expect("an edge").traffic.totals), want, "{case}");
     }
 }
 
@@ -313,13 +313,13 @@ fn a_server_flow_of_several_clients_counts_once() {
     let rows: Vec<_> = whole
         .relations
         .iter()
-        .map(|relation| format!("{} {}", relation.client.label, figures(&relation.traffic.figures)))
+        .map(|relation| format!("{} {}", relation.client.label, totals(&relation.traffic.totals)))
         .collect();
-    assert_eq!(figures(&whole.traffic.figures), "6/11 -/- - -", "the server counts all of them");
+    assert_eq!(totals(&whole.traffic.totals), "6/11 -/- - -", "the server counts all of them");
     assert_eq!(rows, ["curl (21) 3/6 -/- - -", "wget (20) 2/5 -/- - -"], "each client counts its own");
     let [wget, nginx] = [20, 30].map(|pid| NodeId::Process(peer("a"), pid));
     let one = edge(&cluster, ViewKind::Processes, &wget, &nginx).expect("an edge");
-    assert_eq!((figures(&one.traffic.figures).as_str(), one.traffic.confirmed), ("2/5 -/- - -", true));
+    assert_eq!((totals(&one.traffic.totals).as_str(), one.traffic.confirmed), ("2/5 -/- - -", true));
 }
 
 #[test]
@@ -340,7 +340,7 @@ fn the_larger_value_is_taken_for_each_relation_separately() {
     let cluster = with_metrics(&text.replace("10.0.0.1/24", "10.0.0.1/24 172.17.0.1/16"), metrics).cluster();
     let host = NodeId::Host(peer("a"));
     let whole = edge(&cluster, ViewKind::Hosts, &host, &host).expect("an edge");
-    assert_eq!((whole.relations.len(), figures(&whole.traffic.figures).as_str()), (2, "2/130 -/- - -"));
+    assert_eq!((whole.relations.len(), totals(&whole.traffic.totals).as_str()), (2, "2/130 -/- - -"));
 }
 
 #[test]
@@ -374,7 +374,7 @@ fn only_relations_that_share_flows_are_grouped() {
     )
     .cluster();
     let whole = edge(&cluster, ViewKind::Containers, &container("client"), &container("web")).expect("an edge");
-    assert_eq!((whole.relations.len(), figures(&whole.traffic.figures).as_str()), (4, "4/140 -/- - -"));
+    assert_eq!((whole.relations.len(), totals(&whole.traffic.totals).as_str()), (4, "4/140 -/- - -"));
 }
 
 #[test]
@@ -453,7 +453,7 @@ fn a_table_keeps_the_rows_with_the_most_connections() {
     assert_eq!((table.connections.len(), table.more, least), (1000, 200, Some(10 * 201)));
     let edge = edge(&cluster, ViewKind::Processes, &backup, &NodeId::InternetOut).expect("an edge");
     assert_eq!((edge.relations.len(), edge.more), (1000, 200));
-    assert_eq!(edge.traffic.figures.open, Some(10 * (1..=1200).sum::<u32>()), "omitted rows are counted");
+    assert_eq!(edge.traffic.totals.open, Some(10 * (1..=1200).sum::<u32>()), "omitted rows are counted");
 }
 
 /// The edges of a view, one per line.
@@ -475,7 +475,7 @@ fn edges(cluster: &Cluster, kind: ViewKind, query: &str) -> String {
         let confirmed = if edge.confirmed { " confirmed" } else { "" };
         let fading = if edge.fading { " fading" } else { "" };
         let stale = edge.stale.map_or_else(String::new, |stale| format!(" {}", stale.state));
-        format!("{} -> {}: {}{confirmed}{fading}{stale}", labels[&edge.source], labels[&edge.target], figures(&of))
+        format!("{} -> {}: {}{confirmed}{fading}{stale}", labels[&edge.source], labels[&edge.target], totals(&of))
     };
     ViewEdges::of_view(&view, cluster).edges.iter().map(line).collect::<Vec<_>>().join("\n")
 }
@@ -561,7 +561,7 @@ fn a_relation_between_two_hosts_is_reported_by_both() {
         let edge = edge(&writer.cluster(), ViewKind::Containers, &shop, &db).expect("an edge");
         let link = &edge.relations[0];
         let hosts = [&link.client, &link.server].map(|end| end.host.clone().unwrap_or_default());
-        format!("{} {} reported by {}", hosts.join(" -> "), figures(&edge.traffic.figures), link.reported_by.join(", "))
+        format!("{} {} reported by {}", hosts.join(" -> "), totals(&edge.traffic.totals), link.reported_by.join(", "))
     };
     assert_eq!(seen(&mut writer), "a -> b 3/9 100/8 - - reported by a, b");
     writer.set_life(&peer("a"), HostLiveness::Suspect { since: NOW });

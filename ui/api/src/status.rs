@@ -53,10 +53,10 @@ pub struct Capabilities {
 pub struct Health {
     /// Always `ok`.
     pub status: String,
-    /// The number of changes of the map since the peer started. Missing for a stranger.
+    /// The number of changes of the map since the peer started. Missing for an untrusted client.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster_version: Option<u64>,
-    /// The number of hosts on the map. Missing for a stranger.
+    /// The number of hosts on the map. Missing for an untrusted client.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hosts: Option<usize>,
 }

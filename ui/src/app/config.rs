@@ -27,7 +27,7 @@ pub struct Controls {
     pub key: TokenKey,
     /// The highest role on this host, whatever a token allows. It also applies to the local socket.
     pub limit: Role,
-    /// Whether everybody who can reach the web page can see the map, except strangers. Set this in a mesh without a secret.
+    /// Whether everybody who can reach the web page can see the map, except untrusted addresses. Set this in a mesh without a secret.
     pub view_without_login: bool,
     /// How people sign in at an identity provider. `verifier` must accept its tokens.
     pub single_sign_on: Option<crate::SingleSignOn>,

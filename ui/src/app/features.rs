@@ -96,13 +96,13 @@ impl Features {
             responses: FairLimit::new(RESPONSES_MAX),
             https,
             proxies: TrustedProxies(access.trusted_proxies),
-            strangers: access.strangers,
+            untrusted: access.untrusted,
             host_names: HostNames::new(&access.host_names),
             tasks,
             stop,
         });
         let host = controls.host.clone();
-        let auth = Arc::new(auth(server.clone(), controls, app.core));
+        let auth = Arc::new(auth(server.clone(), controls, app.privileged));
         let exchange = Arc::new(MetricExchange::new(rpc.clone(), live.clone(), app.fetched_metrics, app.viewed_at));
         let aggregated_addresses = Arc::new(HostDocuments::new(rpc.clone(), app.aggregated_addresses));
         let check_results = Arc::new(HostDocuments::new(rpc.clone(), app.check_results));
@@ -183,7 +183,7 @@ impl Features {
     }
 }
 
-fn auth(server: Arc<Server>, controls: Controls, core: Option<OtherProcess>) -> Auth {
+fn auth(server: Arc<Server>, controls: Controls, privileged: Option<OtherProcess>) -> Auth {
     let Controls { verifier, key, limit, view_without_login, operator, revoked, known, audit, .. } = controls;
     Auth {
         server,
@@ -200,7 +200,7 @@ fn auth(server: Arc<Server>, controls: Controls, core: Option<OtherProcess>) -> 
         nonces: Default::default(),
         failed: Default::default(),
         operator,
-        audit: if core.is_some() { Some(AuditLog::of_front()) } else { audit },
-        core,
+        audit: if privileged.is_some() { Some(AuditLog::of_sandboxed()) } else { audit },
+        privileged,
     }
 }

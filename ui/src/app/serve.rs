@@ -43,8 +43,8 @@ pub struct Listeners {
     pub http: Option<TcpListener>,
     /// With a certificate, the port of the web page accepts HTTP and HTTPS.
     pub tls: Option<Tls>,
-    /// Makes the server the front of this [core](crate::serve_core).
-    pub core: Option<ProcessLink>,
+    /// Makes the server the sandboxed process of this [privileged process](crate::serve_privileged).
+    pub privileged: Option<ProcessLink>,
     /// Streams that other peers have opened.
     pub peers: Option<mpsc::Receiver<IncomingStream>>,
 }
@@ -52,7 +52,7 @@ pub struct Listeners {
 impl From<TcpListener> for Listeners {
     /// Only plain HTTP.
     fn from(http: TcpListener) -> Self {
-        Self { http: Some(http), tls: None, core: None, peers: None }
+        Self { http: Some(http), tls: None, privileged: None, peers: None }
     }
 }
 
@@ -63,12 +63,12 @@ impl From<TcpListener> for Listeners {
 /// # Errors
 /// If the certificate cannot be used, or the listener has no local address. Failed connections are not errors.
 pub async fn serve(listeners: impl Into<Listeners>, mut app: App, stop: CancellationToken) -> io::Result<()> {
-    let Listeners { http, tls, core, peers } = listeners.into();
+    let Listeners { http, tls, privileged, peers } = listeners.into();
     let address = http.as_ref().map(TcpListener::local_addr).transpose()?;
     let unusable = |error: CertificateError| io::Error::new(io::ErrorKind::InvalidInput, error);
     let https = tls.as_ref().zip(address).map(|(tls, address)| Https::new(address.port(), tls)).transpose();
-    let (to_core, from_core) = core.map(|link| (OtherProcess(link.opened), link.accepted)).unzip();
-    app.core = to_core;
+    let (to_privileged, from_privileged) = privileged.map(|link| (OtherProcess(link.opened), link.accepted)).unzip();
+    app.privileged = to_privileged;
     let tls = tls.as_ref().map(acceptor).transpose().map_err(unusable)?;
     let clock_requests = app.clock_requests.take();
     let features = Features::new(app, https.map_err(unusable)?, stop.clone());
@@ -80,7 +80,7 @@ pub async fn serve(listeners: impl Into<Listeners>, mut app: App, stop: Cancella
     tokio::select! {
         () = stop.cancelled() => {}
         Some(()) = network => {}
-        () = accept_process(from_core, Source::LocalSocket,  &connections) => {}
+        () = accept_process(from_privileged, Source::LocalSocket,  &connections) => {}
         () = accept_peers(peers, &connections) => {}
         () = features.maintain(clock_requests) => {}
     }

@@ -23,8 +23,8 @@ pub(crate) enum AccessError {
     TooLong,
     #[error("this token has done too many actions on this host; try again in {seconds} s")]
     RateLimited { seconds: u64 },
-    #[error("this needs a token, because {}; or run `sudo scope login` on the host and open the link", why_stranger(*.0))]
-    Stranger(IpAddr),
+    #[error("this needs a token, because {}; or run `sudo scope login` on the host and open the link", why_untrusted(*.0))]
+    Untrusted(IpAddr),
     #[error(transparent)]
     BadToken(TokenError),
     #[error("this token was revoked; run `scope login` for a new one")]
@@ -74,7 +74,7 @@ impl From<AccessError> for ApiError {
             }
             AccessError::BadToken(TokenError::NoProviderKeys) => ErrorCode::Unavailable,
             AccessError::RateLimited { .. } => ErrorCode::RateLimited,
-            AccessError::NeedsToken { .. } | AccessError::NeedsRole { .. } | AccessError::Stranger(_) => {
+            AccessError::NeedsToken { .. } | AccessError::NeedsRole { .. } | AccessError::Untrusted(_) => {
                 ErrorCode::TokenRequired
             }
             AccessError::BadToken(TokenError::Expired(_) | TokenError::SignInEnded) => ErrorCode::TokenExpired,
@@ -93,7 +93,7 @@ impl From<AccessError> for ApiError {
 }
 
 /// The reason and the way out. They reveal nothing about this host.
-fn why_stranger(address: IpAddr) -> String {
+fn why_untrusted(address: IpAddr) -> String {
     if address.is_unspecified() {
         return "the proxy hides the address of the client: let it set X-Forwarded-For".to_owned();
     }
@@ -114,7 +114,7 @@ fn how_to_log_in(host: &str, role: Role, has_operator: bool) -> String {
 /// A solution for scripts, because they cannot open a link.
 fn for_scripts(error: &AccessError) -> &'static str {
     match error {
-        AccessError::NeedsToken { .. } | AccessError::NeedsRole { .. } | AccessError::Stranger(_) => {
+        AccessError::NeedsToken { .. } | AccessError::NeedsRole { .. } | AccessError::Untrusted(_) => {
             "; scripts send the header `Authorization: Bearer TOKEN`, with a token from `sudo scope login --token --role ROLE`"
         }
         _ => "",

@@ -43,8 +43,8 @@ const READS: [&str; 3] = ["environment", "inspect", "logs"];
 /// Its target is the address of the device.
 pub(super) const DEVICE_ACTION: &str = "log in device";
 
-/// The actions that the front carries out itself, and the owner of their rate limit in the core.
-const OF_FRONT: [&str; 11] = [
+/// The actions that the sandboxed process carries out itself, and the owner of their rate limit in the privileged process.
+const OF_SANDBOXED: [&str; 11] = [
     "add alert",
     "add check",
     "change site",
@@ -57,7 +57,7 @@ const OF_FRONT: [&str; 11] = [
     "test notification",
     DEVICE_ACTION,
 ];
-const FRONT_ACCOUNT: &str = "front";
+const SANDBOXED_ACCOUNT: &str = "front";
 
 /// The action of a revocation. Its name is part of the format of the log.
 pub(super) const REVOKE_ACTION: &str = "withdraw login";
@@ -77,9 +77,9 @@ pub struct AuditLog(Arc<Mutex<AuditFiles>>);
 
 #[derive(Debug, Default)]
 struct AuditFiles {
-    /// In the order of [`AuditLog::FILES`]. A front has none.
+    /// In the order of [`AuditLog::FILES`]. A sandboxed process has none.
     files: Option<[AuditFile; 3]>,
-    /// In a front: the lines that the core does not have yet.
+    /// In the sandboxed process: the lines that the privileged process does not have yet.
     waiting: Vec<AuditLine>,
     repetitions: Repetitions,
     rates: ActionRates,
@@ -115,8 +115,8 @@ impl AuditLog {
         }))))
     }
 
-    /// The log of a front, whose lines wait for [`Self::take_waiting`]. Each request takes them, so they are few.
-    pub(crate) fn of_front() -> Self {
+    /// The log of a sandboxed process, whose lines wait for [`Self::take_waiting`]. Each request takes them, so they are few.
+    pub(crate) fn of_sandboxed() -> Self {
         Self(Arc::default())
     }
 
@@ -124,13 +124,13 @@ impl AuditLog {
         std::mem::take(&mut self.0.lock().waiting)
     }
 
-    /// Records a line of the front, which may be hostile. Beyond the rate limit of one caller, its lines go to the file of failures.
-    pub(super) fn record_for_front(&self, line: AuditLine, has_failed: bool) {
-        let Some(action) = OF_FRONT.into_iter().find(|action| *action == line.action) else { return };
+    /// Records a line of the sandboxed process, which may be hostile. Beyond the rate limit of one caller, its lines go to the file of failures.
+    pub(super) fn record_for_sandboxed(&self, line: AuditLine, has_failed: bool) {
+        let Some(action) = OF_SANDBOXED.into_iter().find(|action| *action == line.action) else { return };
         let has_failed =
-            has_failed || action == "refuse" || self.0.lock().rates.check(FRONT_ACCOUNT, line.is_read()).is_err();
+            has_failed || action == "refuse" || self.0.lock().rates.check(SANDBOXED_ACCOUNT, line.is_read()).is_err();
         if !has_failed {
-            self.0.lock().rates.count(FRONT_ACCOUNT.to_owned(), line.is_read());
+            self.0.lock().rates.count(SANDBOXED_ACCOUNT.to_owned(), line.is_read());
         }
         self.write(AuditLine {
             time: now().to_string(),

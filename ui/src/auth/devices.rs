@@ -141,7 +141,7 @@ impl DeviceApi {
     }
 }
 
-/// These routes need no key of the host, so the front serves them.
+/// These routes need no key of the host, so the sandboxed process serves them.
 pub(crate) fn routes(auth: &Arc<Auth>, notifications: Option<Arc<dyn Notifications>>) -> OpenApiRouter {
     let api = Arc::new(DeviceApi { auth: auth.clone(), notifications, offers: Offers::default() });
     let of_owner = OpenApiRouter::new().routes(routes!(offer)).routes(routes!(confirm)).with_state(api.clone());

@@ -7,7 +7,7 @@ use axum::routing::get;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::core_calls::leave_to_core;
+use super::privileged_calls::leave_to_privileged;
 use super::{Auth, handlers};
 use crate::auth::single_sign_on;
 
@@ -20,7 +20,7 @@ pub(crate) fn routes(auth: &Arc<Auth>) -> OpenApiRouter {
         .routes(routes!(handlers::revoke))
         .with_state(auth.clone())
         .merge(sign_in_routes(auth))
-        .route_layer(from_fn_with_state(auth.clone(), leave_to_core))
+        .route_layer(from_fn_with_state(auth.clone(), leave_to_privileged))
 }
 
 /// The routes of the hosted service, which creates no tokens.

@@ -10,16 +10,16 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::{HostApi, forward, logs, objects, remote_past, terminal, tokens};
-use crate::auth::core_calls::leave_to_core;
 use crate::auth::guarded;
+use crate::auth::privileged_calls::leave_to_privileged;
 use crate::http::error::ApiError;
 use crate::server::response_limit::limited;
 
 /// The routes below `/api/hosts/{host}`. The peer of the host responds. `reading` and `acting` are those of other features: the first need
 /// the role `view`, and the others have their own guards. The responses are not compressed, because compression would delay the lines of logs.
 pub(crate) fn routes(api: &Arc<HostApi>, reading: OpenApiRouter, acting: OpenApiRouter) -> OpenApiRouter {
-    core_routes(api)
-        .route_layer(from_fn_with_state(api.clone(), leave_own_host_to_core))
+    privileged_routes(api)
+        .route_layer(from_fn_with_state(api.clone(), leave_own_host_to_privileged))
         .merge(guarded(limited(reading, &api.server), &api.auth, Role::View))
         .merge(acting)
         .route_layer(from_fn_with_state(api.clone(), forward::forward_to_host))
@@ -28,7 +28,7 @@ pub(crate) fn routes(api: &Arc<HostApi>, reading: OpenApiRouter, acting: OpenApi
 }
 
 /// Those of the routes that need privileges or keys. They act on this host, whatever their path says.
-pub(crate) fn core_routes(api: &Arc<HostApi>) -> OpenApiRouter {
+pub(crate) fn privileged_routes(api: &Arc<HostApi>) -> OpenApiRouter {
     let needs = |role, routes: OpenApiRouter<_>| guarded(routes.with_state(api.clone()), &api.auth, role);
     let actions = OpenApiRouter::new()
         .routes(routes!(super::access))
@@ -61,12 +61,16 @@ pub(crate) fn core_routes(api: &Arc<HostApi>) -> OpenApiRouter {
         .merge(needs(Role::Host, OpenApiRouter::new().routes(routes!(terminal::shell))))
 }
 
-/// The front of a demo responds for its invented hosts.
-async fn leave_own_host_to_core(api: State<Arc<HostApi>>, request: Request, next: Next) -> Result<Response, ApiError> {
+/// The sandboxed process of a demo responds for its invented hosts.
+async fn leave_own_host_to_privileged(
+    api: State<Arc<HostApi>>,
+    request: Request,
+    next: Next,
+) -> Result<Response, ApiError> {
     if api.is_demo() && !is_for_host(&request, &api.server.about.id) {
         return Ok(next.run(request).await);
     }
-    leave_to_core(State(api.auth.clone()), request, next).await
+    leave_to_privileged(State(api.auth.clone()), request, next).await
 }
 
 /// Whether the path of a request is below `/api/hosts/{host}/` for this peer ID.

@@ -24,7 +24,7 @@ const PER_CLIENT_MAX: usize = 256;
 /// The requests in progress of all tenants.
 #[derive(Clone)]
 pub(super) struct RequestLimit {
-    front: Arc<Server>,
+    gateway: Arc<Server>,
     permits: FairLimit,
 }
 
@@ -33,8 +33,8 @@ pub(super) struct RequestLimit {
 pub struct RequestPermit(Arc<Permit>);
 
 impl RequestLimit {
-    pub(super) fn new(front: Arc<Server>) -> Self {
-        Self { permits: FairLimit::new(front.connections.max() / CONNECTIONS_PER_REQUEST), front }
+    pub(super) fn new(gateway: Arc<Server>) -> Self {
+        Self { permits: FairLimit::new(gateway.connections.max() / CONNECTIONS_PER_REQUEST), gateway }
     }
 
     pub(super) fn take(&self, client: Client) -> Option<RequestPermit> {
@@ -61,7 +61,7 @@ pub(super) async fn limit_requests(
     mut request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
-    let client = Source::of(request.extensions()).client(&limit.front.proxies, request.headers());
+    let client = Source::of(request.extensions()).client(&limit.gateway.proxies, request.headers());
     let permit = limit.take(client).ok_or(RequestError::TooManyRequests)?;
     request.extensions_mut().insert(permit.clone());
     permit.hold(next.run(request)).await.ok_or(RequestError::TooManyRequests.into())

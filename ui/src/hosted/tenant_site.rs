@@ -1,4 +1,4 @@
-//! The page and the API of one tenant. It has no port: the front passes requests to it.
+//! The page and the API of one tenant. It has no port: the gateway passes requests to it.
 
 use std::sync::Arc;
 
@@ -70,7 +70,7 @@ impl TenantSite {
         Self { routes: routes::of_tenant(&features), features, _running: stop.drop_guard() }
     }
 
-    /// Responds to a request that [`Front::admit`](super::Front::admit) has returned.
+    /// Responds to a request that [`Gateway::admit`](super::Gateway::admit) has returned.
     pub async fn respond(&self, request: Request) -> Response {
         super::respond(&self.routes, request).await
     }

@@ -1,4 +1,4 @@
-//! HTTP between the core and the front of a peer. Each request has its own pair of Unix sockets.
+//! HTTP between the privileged and the sandboxed process of a peer. Each request has its own pair of Unix sockets.
 
 use std::fmt::Display;
 

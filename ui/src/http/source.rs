@@ -20,7 +20,7 @@ pub(crate) enum Source {
         /// Whether the connection uses TLS.
         is_encrypted: bool,
     },
-    /// The Unix socket in the state directory. Only root and the user who runs the peer can open it. The front cannot claim it.
+    /// The Unix socket in the state directory. Only root and the user who runs the peer can open it. The sandboxed process cannot claim it.
     #[serde(skip)]
     LocalSocket,
     /// A stream of another peer. This peer does not trust the other one, so it checks the token itself.
@@ -64,12 +64,13 @@ impl Source {
     }
 }
 
-/// What the front says about a request that it passes to the core. Without a valid token, a lie gains it only the role `view`.
+/// What the sandboxed process says about a request that it passes to the privileged process. Without a valid token, a lie gains it only
+/// the role `view`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Relayed {
     pub(crate) source: Source,
-    /// The address of the client, if it is a stranger.
-    pub(crate) stranger: Option<IpAddr>,
+    /// The address of the client, if it is untrusted.
+    pub(crate) untrusted_address: Option<IpAddr>,
     /// Whether another host has the name of this one.
     pub(crate) has_namesake: bool,
 }

@@ -1,4 +1,4 @@
-//! `GET /api/sites`: one row for each URL. The states are facts, and the figures are fetched from the hosts that check the URL.
+//! `GET /api/sites`: one row for each URL. The states are facts, and the metrics are fetched from the hosts that check the URL.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -188,7 +188,7 @@ fn verdict(all: &[Checked<'_>]) -> (Availability, String) {
         (Some(down), Some(_)) => (Availability::Partial, format!("from {}: {}", down.host.graph.name(), failure(down))),
         (Some(down), None) => (Availability::Down, failure(down)),
         (None, Some(_)) => (Availability::Up, String::new()),
-        _ if let Some(it) = with(SiteState::Doubtful) => (Availability::Unknown, failure(it) + "; checking again"),
+        _ if let Some(it) = with(SiteState::Pending) => (Availability::Unknown, failure(it) + "; checking again"),
         _ if let Some(it) = with(SiteState::Unknown) => match it.site.why_not_checked() {
             Some(reason) => (Availability::NotChecked, reason),
             None => (Availability::Unknown, failure(it)),

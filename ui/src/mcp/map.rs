@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use topology::describe::names::NamedContainer;
 use topology::model::fact::SymptomEndpoint;
-use topology::model::metrics::RequestFigures;
+use topology::model::metrics::RequestMetrics;
 use topology::model::units::{latency, size};
 use topology::{NodeId, ViewKind};
 
@@ -144,7 +144,7 @@ struct Connection {
     label: String,
     #[serde(default)]
     metadata: Vec<Row>,
-    requests: Option<RequestFigures>,
+    requests: Option<RequestMetrics>,
 }
 
 #[derive(Deserialize)]
@@ -162,7 +162,7 @@ struct Edge {
     #[serde(rename(serialize = "openConnections"))]
     open: Option<u32>,
     #[serde(skip_serializing)]
-    requests: Option<RequestFigures>,
+    requests: Option<RequestMetrics>,
 }
 
 pub(super) async fn search(api: ApiClient, SearchQuery { query, kind }: SearchQuery) -> Result<Value, ToolError> {
@@ -333,7 +333,7 @@ impl Connection {
     }
 }
 
-fn describe_requests(requests: &RequestFigures) -> Value {
+fn describe_requests(requests: &RequestMetrics) -> Value {
     let rounded = |value: f64| (value * 10.0).round() / 10.0;
     json!({
         "protocol": requests.protocol,

@@ -26,27 +26,32 @@ const RELAYED_HEADER: HeaderName = HeaderName::from_static("x-scope-relayed");
 /// People may read logs slowly, for example with a pager. The other process applies the limit of each route.
 const WRITE_DEADLINE: Duration = Duration::from_hours(24);
 
-/// Like [`relay`], from the front. The core learns where the request has come from.
-pub(crate) async fn relay_to_core(
+/// Like [`relay`], from the sandboxed process. The privileged process learns where the request has come from.
+pub(crate) async fn relay_to_privileged(
     server: &Server,
-    core: &OtherProcess,
+    privileged: &OtherProcess,
     request: Request,
 ) -> Result<Response, ApiError> {
     let (mut parts, body) = request.into_parts();
-    // The core counts all connections of the front as one client. So a slow sender must wait here, where the limits are fair.
+    // The privileged process counts all connections of the sandboxed process as one client. So a slow sender must wait here, where the
+    // limits are fair.
     let body = to_bytes(body, CALL_BYTES_MAX).await.map_err(|error| RequestError::BadBody(error.to_string()))?;
     let source = match Source::of(&parts.extensions) {
         Source::LocalSocket => Source::Network { address: Ipv4Addr::LOCALHOST.into(), is_encrypted: false },
         source => source.clone(),
     };
-    let relayed = Relayed { source, stranger: server.stranger(&parts), has_namesake: server.has_namesake(&parts) };
+    let relayed = Relayed {
+        source,
+        untrusted_address: server.untrusted_address(&parts),
+        has_namesake: server.has_namesake(&parts),
+    };
     parts
         .headers
         .insert(RELAYED_HEADER, serde_json::to_vec(&relayed).expect("plain data").try_into().map_err(unavailable)?);
-    relay(server, core, Request::from_parts(parts, body.into())).await
+    relay(server, privileged, Request::from_parts(parts, body.into())).await
 }
 
-/// In the core: gives a request the source that the front has named.
+/// In the privileged process: gives a request the source that the sandboxed process has named.
 pub(crate) async fn adopt_source(mut request: Request) -> Request {
     let relayed =
         request.headers().get(RELAYED_HEADER).and_then(|text| serde_json::from_slice::<Relayed>(text.as_bytes()).ok());

@@ -13,7 +13,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use topology::cluster::HostEntry;
 use topology::model::fact::{Direction, SymptomEndpoint};
-use topology::model::metrics::{ContainerMetrics, RequestFigures, RequestSample};
+use topology::model::metrics::{ContainerMetrics, RequestMetrics, RequestSample};
 use topology::{Cluster, Endpoint, HostId, MetricValue};
 
 /// Maximum number of series of one metric.
@@ -161,7 +161,7 @@ impl Samples {
             }
         }
         for ((client, server), sample) in requests {
-            let RequestFigures { rate, error_percent, p95_micros, waiting, waited_micros, .. } = sample.figures();
+            let RequestMetrics { rate, error_percent, p95_micros, waiting, waited_micros, .. } = sample.metrics();
             for (code, count) in &sample.recent.details.errors {
                 let labels = [("client", &*client), ("server", &*server), ("class", &code.class().to_string())];
                 self.add(ERROR_CLASSES, &labels, f64::from(*count));

@@ -162,7 +162,7 @@ impl TestHost {
         let about =
             PeerAbout { id: id.to_owned(), hostname: id.trim_start_matches("peer-").to_owned(), version: "0.1.0" };
         let keyless = Controls::none(&about);
-        let of_front = Controls {
+        let of_sandboxed = Controls {
             peers: controls.peers.clone(),
             verifier: Arc::new(
                 TokenVerifier::new(&keyless.key, Some((MESH, operator_key(MESH).public())), vec![id.to_owned()])
@@ -175,18 +175,18 @@ impl TestHost {
             settings: settings.clone(),
             ..keyless
         };
-        let (to_core, from_front) = mpsc::channel(1);
-        let (to_front, from_core) = mpsc::channel(1);
-        let core = Some(ProcessLink { opened: to_core, accepted: from_core });
-        let listeners = |http| Listeners { http: Some(http), tls: tls.clone(), core, peers: Some(peers) };
-        let served = Served::start_with(id, Some(of_front), history, listeners).await;
+        let (to_privileged, from_sandboxed) = mpsc::channel(1);
+        let (to_sandboxed, from_privileged) = mpsc::channel(1);
+        let privileged = Some(ProcessLink { opened: to_privileged, accepted: from_privileged });
+        let listeners = |http| Listeners { http: Some(http), tls: tls.clone(), privileged, peers: Some(peers) };
+        let served = Served::start_with(id, Some(of_sandboxed), history, listeners).await;
         let https = tls.map(|tls| Https::new(served.address.port(), &tls).expect("a certificate"));
-        let front = ProcessLink { opened: to_front, accepted: from_front };
-        tokio::spawn(ui::serve_core(
-            App::of_core(about, Access::default(), controls),
+        let sandboxed = ProcessLink { opened: to_sandboxed, accepted: from_sandboxed };
+        tokio::spawn(ui::serve_privileged(
+            App::of_privileged(about, Access::default(), controls),
             https,
             local,
-            front,
+            sandboxed,
             served.stop.clone(),
         ));
         Self { served, fake, revoked, settings, key, id: id.to_owned(), directory }

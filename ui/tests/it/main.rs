@@ -19,6 +19,6 @@ mod problems;
 mod queries;
 mod shutdown;
 mod sockets;
-mod strangers;
 mod terminals;
+mod untrusted;
 mod unwatched;

@@ -120,8 +120,8 @@ test("the link of a problem tells its story after its end, also as Markdown and 
     suspects: ["shop/redis", "shop/dns"],
     changes: [{ at: ago(31), text: "shop/redis was updated: memory limit 256 MB → 48 MB" }],
     steps: [
-      { endpoint: partyOf("shop/redis", nodes[REDIS]), harm: "was removed" },
-      { endpoint: partyOf("shop/api", nodes[API]), harm: "fails 100 % of requests" },
+      { endpoint: partyOf("shop/redis", nodes[REDIS]), impact: "was removed" },
+      { endpoint: partyOf("shop/api", nodes[API]), impact: "fails 100 % of requests" },
     ],
   });
   await editJson(/api\/problems\?(reference=redis-1|since)/, (body) => (body.problems = [ended]));

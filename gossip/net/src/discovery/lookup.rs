@@ -5,7 +5,7 @@ use std::net::{Ipv6Addr, SocketAddr, SocketAddrV6};
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use limits::Strangers;
+use limits::UntrustedAddresses;
 use outbound::dns::{self, LookupError, NameServer, ResolvedAddresses};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::sleep;
@@ -122,7 +122,7 @@ pub(super) async fn once(targets: &[LookupTarget]) -> Vec<LookupStatus> {
 /// a target end when they next find addresses, because sending them fails. The future can be dropped at any time.
 pub(super) async fn follow_all(
     targets: &[LookupTarget],
-    strangers: &Strangers,
+    untrusted: &UntrustedAddresses,
     found: &mpsc::Sender<Vec<SocketAddr>>,
     status: &watch::Sender<DiscoveryStatus>,
     view: &watch::Receiver<MeshAddresses>,
@@ -130,11 +130,11 @@ pub(super) async fn follow_all(
     let turns = Semaphore::new(LOOKUPS_AT_ONCE);
     let each = targets.iter().enumerate().map(async |(index, target)| match target {
         LookupTarget::Literal(address) => {
-            strangers.set_named_peer(index, [address.ip()]);
+            untrusted.set_named_peer(index, [address.ip()]);
             repeat(*address, found).await;
         }
         LookupTarget::Name(question) => {
-            RepeatedLookup { index, question, strangers, found, status, view, turns: &turns }.run().await;
+            RepeatedLookup { index, question, untrusted, found, status, view, turns: &turns }.run().await;
         }
     });
     join_all(each).await;
@@ -150,7 +150,7 @@ struct RepeatedLookup<'a> {
     /// Index of the name in [`DiscoveryStatus::names`].
     index: usize,
     question: &'a PeerNameLookup,
-    strangers: &'a Strangers,
+    untrusted: &'a UntrustedAddresses,
     found: &'a mpsc::Sender<Vec<SocketAddr>>,
     status: &'a watch::Sender<DiscoveryStatus>,
     view: &'a watch::Receiver<MeshAddresses>,
@@ -200,7 +200,7 @@ impl RepeatedLookup<'_> {
     /// Makes the addresses of a PEER exceptions. The mesh's name gives none, because peers look it up without being asked to.
     fn admit<'a>(&self, addresses: impl Iterator<Item = &'a SocketAddr>) {
         if !self.question.is_mesh() {
-            self.strangers.set_named_peer(self.index, addresses.map(SocketAddr::ip));
+            self.untrusted.set_named_peer(self.index, addresses.map(SocketAddr::ip));
         }
     }
 
@@ -356,8 +356,8 @@ mod tests {
             drop(received);
         };
         let view = watch::channel(MeshAddresses::default()).1;
-        let strangers = Strangers::default();
-        tokio::join!(follow_all(&targets, &strangers, &found, &status, &view), receive);
+        let untrusted = UntrustedAddresses::default();
+        tokio::join!(follow_all(&targets, &untrusted, &found, &status, &view), receive);
     }
 
     #[test]

@@ -94,7 +94,7 @@ pub(super) enum Refusal {
 }
 
 /// The response of the service to a [`Hello`].
-pub(super) type Verdict = Result<(), Refusal>;
+pub(super) type Admission = Result<(), Refusal>;
 
 /// Does the service's side of the handshake, up to the verdict. `socket` is the connection after the response
 /// `101 Switching Protocols`, and `keypair` is the service's key in the mesh of the tenant.
@@ -121,7 +121,7 @@ pub(super) async fn introduce(
     keypair: &Keypair,
     secret: &TokenSecret,
     hello: Hello,
-) -> Result<(PeerId, Box<dyn Socket>, Verdict), HandshakeError> {
+) -> Result<(PeerId, Box<dyn Socket>, Admission), HandshakeError> {
     in_time(async {
         let (service, mut socket) = secure(socket, Side::Client, keypair, secret).await?;
         send(&mut socket, &hello.encode()).await?;
@@ -132,7 +132,7 @@ pub(super) async fn introduce(
 }
 
 /// Ends the service's side of the handshake.
-pub(super) async fn send_verdict(socket: &mut impl Socket, verdict: &Verdict) -> Result<(), HandshakeError> {
+pub(super) async fn send_verdict(socket: &mut impl Socket, verdict: &Admission) -> Result<(), HandshakeError> {
     in_time(send(socket, &encode_verdict(verdict))).await
 }
 
@@ -230,7 +230,7 @@ const ADMITTED: u8 = 1;
 const REFUSED: u8 = 2;
 const SAME_KEY: u8 = 3;
 
-fn encode_verdict(verdict: &Verdict) -> Vec<u8> {
+fn encode_verdict(verdict: &Admission) -> Vec<u8> {
     match verdict {
         Ok(()) => vec![ADMITTED],
         Err(Refusal::Text(text)) => [&[REFUSED], text.as_bytes()].concat(),
@@ -240,7 +240,7 @@ fn encode_verdict(verdict: &Verdict) -> Vec<u8> {
     }
 }
 
-fn decode_verdict(bytes: &[u8]) -> Option<Verdict> {
+fn decode_verdict(bytes: &[u8]) -> Option<Admission> {
     match bytes {
         [ADMITTED, ..] => Some(Ok(())),
         [REFUSED, text @ ..] => Some(Err(Refusal::Text(printable(text)))),

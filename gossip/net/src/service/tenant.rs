@@ -169,9 +169,9 @@ impl Tenant {
     /// Registers a connection, unless it is only a check. `None` if the tenant has ended. The peer then connects again soon.
     fn admit(&self, connection: &Arc<Connection>) -> Option<Result<Option<Registration>, Refusal>> {
         if connection.hello.is_check {
-            return Some(admission::judge(&self.config, &self.links.table(), connection).map(|()| None));
+            return Some(admission::evaluate(&self.config, &self.links.table(), connection).map(|()| None));
         }
-        let admission = self.links.register(connection, |table| admission::judge(&self.config, table, connection));
+        let admission = self.links.register(connection, |table| admission::evaluate(&self.config, table, connection));
         if let Err(refusal) = &admission {
             self.report(admission::problem(connection, refusal));
         }

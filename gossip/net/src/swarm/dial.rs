@@ -22,12 +22,12 @@ pub enum DialError {
     /// No address was given.
     #[error("no address to dial")]
     NoAddress,
-    /// The address is one of [`Config::strangers`](super::Config::strangers), so this peer neither dials nor accepts it.
+    /// The address is one of [`Config::untrusted`](super::Config::untrusted), so this peer neither dials nor accepts it.
     #[error(
         "{0} is refused, because it is a public address and the mesh has no secret: if it is your host, name it as a PEER, \
          or start this peer with `scope launch --allow-from {0}`"
     )]
-    Stranger(IpAddr),
+    Untrusted(IpAddr),
     /// There is no route to the address.
     #[error("no route to this address")]
     Unreachable,
@@ -44,7 +44,7 @@ pub enum DialError {
     /// The program that listens there does not speak the protocol of `scope`.
     #[error("the program that listens there is not a scope, or has an incompatible version")]
     NotScope,
-    /// This host is a stranger to the other side.
+    /// This host is untrusted to the other side.
     #[error(
         "{by} refuses this host, because {seen} is a public address and that peer has no secret: start it with \
          `scope launch --allow-from {seen}`, or give all hosts a secret from `scope secret new`"

@@ -10,11 +10,11 @@ use gossip::PeerId;
 pub(super) const DIALS_MAX: usize = 768;
 
 /// Maximum number of failed incoming handshakes and incompatible peers in the queue. Further ones are not reported.
-const STRANGERS_MAX: usize = 16;
+const REFUSED_PEERS_MAX: usize = 16;
 
 /// Events in the order in which they happened. The length of the queue is limited:
 ///
-/// - It contains at most [`DIALS_MAX`] failed dials, and [`STRANGERS_MAX`] failed handshakes and incompatible peers.
+/// - It contains at most [`DIALS_MAX`] failed dials, and [`REFUSED_PEERS_MAX`] failed handshakes and incompatible peers.
 /// - It contains at most one `Down` and one `Up` event for each peer. If a link ends before the consumer has received its `Up`
 ///   event, neither event is reported.
 /// - A round trip time is added only if the queue is empty.
@@ -22,7 +22,7 @@ const STRANGERS_MAX: usize = 16;
 pub(super) struct EventOutbox {
     events: VecDeque<NetworkEvent>,
     dials: usize,
-    strangers: usize,
+    refused_peers: usize,
 }
 
 impl EventOutbox {
@@ -38,10 +38,10 @@ impl EventOutbox {
     pub(super) fn push(&mut self, event: NetworkEvent) {
         match event {
             NetworkEvent::HandshakeFailed { .. } | NetworkEvent::OtherVersion { .. } | NetworkEvent::SameKey { .. } => {
-                if self.strangers >= STRANGERS_MAX {
+                if self.refused_peers >= REFUSED_PEERS_MAX {
                     return;
                 }
-                self.strangers += 1;
+                self.refused_peers += 1;
             }
             NetworkEvent::DialFailed { .. } => self.dials += 1,
             _ => {}
@@ -53,7 +53,7 @@ impl EventOutbox {
         let event = self.events.pop_front()?;
         match event {
             NetworkEvent::HandshakeFailed { .. } | NetworkEvent::OtherVersion { .. } | NetworkEvent::SameKey { .. } => {
-                self.strangers -= 1;
+                self.refused_peers -= 1;
             }
             NetworkEvent::DialFailed { .. } => self.dials -= 1,
             _ => {}

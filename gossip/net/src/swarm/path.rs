@@ -10,7 +10,7 @@
 //! A connection with a limit can also win because of random loss. This does no harm, but it proves nothing. So a path is reported
 //! only after a [check], and only until a later check passes.
 //!
-//! All connections of a peer begin here, so this module also [refuses](refusal) strangers.
+//! All connections of a peer begin here, so this module also [refuses](refusal) untrusted addresses.
 
 mod check;
 mod mtu_probe;
@@ -26,14 +26,14 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use limits::Strangers;
+use limits::UntrustedAddresses;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::{debug, info, warn};
 
 use super::dial::DialError;
 pub use check::check_path;
-use check::{ROUNDS_TO_CONFIRM, Verdict};
+use check::{ProbeResult, ROUNDS_TO_CONFIRM};
 pub(super) use refusal::read_first_bytes;
 pub use report::PacketLoss;
 pub(super) use socket::{MeshSocket, connect};
@@ -47,12 +47,12 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(15);
 #[derive(Clone, Debug, Default)]
 pub struct Paths {
     table: watch::Sender<PathTable>,
-    strangers: Strangers,
+    untrusted: UntrustedAddresses,
 }
 
 impl Paths {
-    pub(super) fn new(strangers: Strangers) -> Paths {
-        Paths { table: watch::Sender::default(), strangers }
+    pub(super) fn new(untrusted: UntrustedAddresses) -> Paths {
+        Paths { table: watch::Sender::default(), untrusted }
     }
 
     /// The paths that lose large packets now. `None` if there are none.
@@ -63,8 +63,8 @@ impl Paths {
 
     /// Opens a TCP connection, with small segments if the path is known to need them. Call [`Paths::test`] next.
     pub(super) async fn connect(&self, address: SocketAddr) -> io::Result<MeshSocket> {
-        if self.strangers.contains(address.ip()) {
-            return Err(io::Error::other(DialError::Stranger(address.ip().to_canonical())));
+        if self.untrusted.contains(address.ip()) {
+            return Err(io::Error::other(DialError::Untrusted(address.ip().to_canonical())));
         }
         let segment_bytes_max = self.table.borrow().segment_bytes_max(address.ip());
         connect(address, segment_bytes_max).await
@@ -85,9 +85,9 @@ impl Paths {
     /// Responds to the path MTU probe of an accepted connection, if the connection begins with one. Has no timeout.
     async fn respond(&self, mut socket: MeshSocket) -> io::Result<MeshSocket> {
         let mut address = socket.stream().peer_addr()?;
-        if self.strangers.contains(address.ip()) {
+        if self.untrusted.contains(address.ip()) {
             refusal::send(socket, address.ip()).await?;
-            return Err(io::Error::other(DialError::Stranger(address.ip().to_canonical())));
+            return Err(io::Error::other(DialError::Untrusted(address.ip().to_canonical())));
         }
         mtu_probe::respond(&mut socket).await?;
         if let Some(segment_bytes_max) = socket.segment_bytes_max() {
@@ -126,14 +126,14 @@ impl Paths {
             sleep(RECHECK_INTERVAL).await;
             let paths = self.table.borrow().confirmed();
             for path in paths {
-                if self.check(path, 1).await == Some(Verdict::LargePacketsLost) {
+                if self.check(path, 1).await == Some(ProbeResult::LargePacketsLost) {
                     break;
                 }
             }
         }
     }
 
-    async fn check(&self, path: LimitedPath, rounds: usize) -> Option<Verdict> {
+    async fn check(&self, path: LimitedPath, rounds: usize) -> Option<ProbeResult> {
         let address = path.address;
         let result = check::check(path, rounds).await;
         debug!(%address, ?result, "path checked");

@@ -67,7 +67,7 @@ fn the_status_lists_the_names_before_the_first_lookup_starts() {
     let found = mpsc::channel(1).0;
     let view = watch::channel(MeshAddresses::default()).1;
     let _not_polled =
-        discovery::run(config, limits::Strangers::default(), found, view, status, CancellationToken::new());
+        discovery::run(config, limits::UntrustedAddresses::default(), found, view, status, CancellationToken::new());
     assert_eq!(reader.borrow().names.len(), 1);
 }
 

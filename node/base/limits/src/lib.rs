@@ -4,11 +4,11 @@
 pub mod backoff;
 mod keyed_limit;
 mod network;
-mod strangers;
 mod token_bucket;
+mod untrusted;
 
 pub use backoff::Backoff;
 pub use keyed_limit::{Holders, KeyedLimit, Permit};
 pub use network::network;
-pub use strangers::{Strangers, is_private};
 pub use token_bucket::{Rate, TokenBucket};
+pub use untrusted::{UntrustedAddresses, is_private};

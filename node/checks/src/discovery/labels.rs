@@ -12,7 +12,7 @@ use topology::model::workload::programs::program_name;
 
 use super::candidates::{self, Candidate, Choices, Preference};
 use super::{Route, Target, has_started, speaks_for_itself};
-use crate::entrances::Entrance;
+use crate::listeners::ReachableListener;
 
 /// Maximum number of routes of a target.
 const ROUTES_MAX: usize = 4;
@@ -33,7 +33,7 @@ pub(super) struct Labels<'a> {
 impl<'a> Labels<'a> {
     pub(super) fn of(
         graph: &HostGraph,
-        entrances: &[Entrance<'_>],
+        listeners: &[ReachableListener<'_>],
         choices: &'a Choices,
         containers: impl Iterator<Item = &'a Container>,
     ) -> Self {
@@ -43,8 +43,8 @@ impl<'a> Labels<'a> {
         let mut labels = Self::default();
         for container in containers {
             for (program, url) in proxy_urls::with_proxies(container) {
-                let listeners = proxy_listeners(entrances, program, &url);
-                let proxies = listeners.iter().map(|entrance| entrance.server.name.clone());
+                let listeners = proxy_listeners(listeners, program, &url);
+                let proxies = listeners.iter().map(|reachable| reachable.server.name.clone());
                 let host = host_and_path(&url.authority).0.to_owned();
                 if speaks_for_itself(container) {
                     labels.proxies.extend(proxies);
@@ -103,18 +103,22 @@ fn host_and_path(place: &str) -> (&str, &str) {
 }
 
 /// The listeners of the proxies with this program.
-fn proxy_listeners<'a>(entrances: &'a [Entrance<'a>], program: &str, url: &ProxyUrl) -> Vec<&'a Entrance<'a>> {
+fn proxy_listeners<'a>(
+    listeners: &'a [ReachableListener<'a>],
+    program: &str,
+    url: &ProxyUrl,
+) -> Vec<&'a ReachableListener<'a>> {
     // Many applications contain nginx or Caddy, but only the proxy has a port on the host or the name in its image.
-    let is_proxy = |entrance: &&Entrance<'_>| {
+    let is_proxy = |reachable: &&ReachableListener<'_>| {
         let is_in_image = |it: &Container| ["proxy", "traefik"].iter().any(|word| it.image.contains(word));
-        program_name(entrance.process) == program
-            && (entrance.on_host.is_some() || entrance.container.is_some_and(is_in_image))
+        program_name(reachable.process) == program
+            && (reachable.on_host.is_some() || reachable.container.is_some_and(is_in_image))
     };
-    let mut listeners = Vec::from_iter(entrances.iter().filter(is_proxy));
+    let mut listeners = Vec::from_iter(listeners.iter().filter(is_proxy));
     // Any user can start a program with this name, but not on the ports of the web.
     let on_web_ports = listeners.iter().filter(|it| it.on_host.is_some_and(|at| [url.port, 443].contains(&at.port())));
-    let trusted = Vec::from_iter(on_web_ports.map(|entrance| &entrance.server));
-    listeners.retain(|entrance| trusted.is_empty() || trusted.contains(&&entrance.server));
+    let trusted = Vec::from_iter(on_web_ports.map(|reachable| &reachable.server));
+    listeners.retain(|reachable| trusted.is_empty() || trusted.contains(&&reachable.server));
     listeners
 }
 
@@ -122,13 +126,14 @@ fn proxy_listeners<'a>(entrances: &'a [Entrance<'a>], program: &str, url: &Proxy
 ///
 /// A label can name any port, also that of an admin API. So only the ports for visitors count: those that other machines reach, and the
 /// web ports of a container that does not publish them, as behind a tunnel.
-fn routes_through(listeners: &[&Entrance<'_>], url: &ProxyUrl) -> Result<Vec<Route>, NotChecked> {
-    let is_for_visitors = |entrance: &Entrance<'_>| {
-        entrance.is_public() || (entrance.on_host.is_none() && entrance.has_port(&[HTTPS_PORTS, HTTP_PORTS].concat()))
+fn routes_through(listeners: &[&ReachableListener<'_>], url: &ProxyUrl) -> Result<Vec<Route>, NotChecked> {
+    let is_for_visitors = |reachable: &ReachableListener<'_>| {
+        reachable.is_public()
+            || (reachable.on_host.is_none() && reachable.has_port(&[HTTPS_PORTS, HTTP_PORTS].concat()))
     };
     let on = |ports: &[u16], is_https: bool| {
-        let with_port = listeners.iter().filter(|entrance| entrance.has_port(ports));
-        Vec::from_iter(with_port.map(|entrance| (*entrance, is_https)))
+        let with_port = listeners.iter().filter(|reachable| reachable.has_port(ports));
+        Vec::from_iter(with_port.map(|reachable| (*reachable, is_https)))
     };
     let mut chosen = match url.port {
         443 => on(&HTTPS_PORTS, true),
@@ -136,13 +141,13 @@ fn routes_through(listeners: &[&Entrance<'_>], url: &ProxyUrl) -> Result<Vec<Rou
         port => on(&[port], url.is_https),
     };
     if chosen.is_empty() {
-        let public = listeners.iter().filter(|entrance| entrance.is_public());
-        chosen.extend(public.map(|entrance| (*entrance, url.is_https)));
+        let public = listeners.iter().filter(|reachable| reachable.is_public());
+        chosen.extend(public.map(|reachable| (*reachable, url.is_https)));
     }
     if chosen.is_empty() {
         return Err(NotChecked::UnknownProxy);
     }
-    let allowed = chosen.into_iter().filter(|(entrance, _)| is_for_visitors(entrance)).take(ROUTES_MAX);
-    let routes = Vec::from_iter(allowed.map(|(entrance, is_https)| Route::to(entrance, is_https)));
+    let allowed = chosen.into_iter().filter(|(reachable, _)| is_for_visitors(reachable)).take(ROUTES_MAX);
+    let routes = Vec::from_iter(allowed.map(|(reachable, is_https)| Route::to(reachable, is_https)));
     if routes.is_empty() { Err(NotChecked::PrivatePort) } else { Ok(routes) }
 }

@@ -93,7 +93,7 @@ struct FlowEntry {
     /// Whether it has had a connection in the last seconds.
     is_active: bool,
     /// Time from `active_at` until the flow is removed, if it is published.
-    stay: Duration,
+    ttl: Duration,
     /// When byte counts were last read.
     read_at: Instant,
     /// The totals at the last computation of the rates. Their byte counts were read at `rated_at`.
@@ -104,7 +104,7 @@ struct FlowEntry {
 }
 
 impl FlowEntry {
-    fn new(flow: Flow, now: Instant, rated_at: Instant, stay: Duration) -> Self {
+    fn new(flow: Flow, now: Instant, rated_at: Instant, ttl: Duration) -> Self {
         Self {
             flow,
             is_internet: false,
@@ -118,7 +118,7 @@ impl FlowEntry {
             resumed_at: now,
             is_periodic: false,
             is_active: true,
-            stay,
+            ttl,
             read_at: now,
             rated: TrafficTotals::default(),
             rated_at,
@@ -197,7 +197,7 @@ impl FlowEntry {
         self.samples = self.samples.plus(other.samples);
         self.rated = self.rated.plus(other.rated);
         self.active_at = self.active_at.max(other.active_at);
-        self.stay = self.stay.max(other.stay);
+        self.ttl = self.ttl.max(other.ttl);
         self.read_at = self.read_at.max(other.read_at);
         // If only one flow is marked, the other one is about the endpoint that has the address now.
         let starts = [&self.flow, &other.flow].map(|flow| (flow.remote_has_left, flow.first_seen));
@@ -266,9 +266,9 @@ impl FlowTable {
         }
         // All traffic of a new flow is newer than the last computation of the rates.
         let rated_at = self.rated_at.unwrap_or(now.clock);
-        let stay =
-            self.intervals.stay_of_new_flow(&ownerless_key(netns, &key), now.clock).max(self.timing.flow_removed_after);
-        let mut entry = FlowEntry::new(Flow::new(key, 0, netns, now.at), now.clock, rated_at, stay);
+        let ttl =
+            self.intervals.ttl_of_new_flow(&ownerless_key(netns, &key), now.clock).max(self.timing.flow_removed_after);
+        let mut entry = FlowEntry::new(Flow::new(key, 0, netns, now.at), now.clock, rated_at, ttl);
         entry.observe(remote, evidence, now.clock);
         self.insert_new(entry, now.clock)
     }
@@ -417,7 +417,7 @@ impl FlowTable {
     }
 
     /// Removes the flows of the namespaces in `gone`. `elsewhere` has the flows that still have an open connection,
-    /// each with the namespace of that connection. These flows stay, and now belong to that namespace.
+    /// each with the namespace of that connection. These flows ttl, and now belong to that namespace.
     pub(super) fn leave(&mut self, gone: &BTreeSet<Netns>, elsewhere: &HashMap<FlowKey, Netns>) {
         let stays = |entry: &mut FlowEntry| {
             !gone.contains(&entry.flow.netns)
@@ -500,11 +500,11 @@ impl FlowTable {
         }
     }
 
-    /// Removes the published flows whose stay is over. The review removes an aggregate together with its last flow.
+    /// Removes the published flows whose TTL has expired. The review removes an aggregate together with its last flow.
     fn remove_idle(&mut self, now: Instant) {
         let is_crowded = self.flows.len() > CROWDED;
         let shortest = self.timing.flow_removed_after;
-        let is_over = |entry: &FlowEntry| entry.idle(now) >= if is_crowded { shortest } else { entry.stay };
+        let is_over = |entry: &FlowEntry| entry.idle(now) >= if is_crowded { shortest } else { entry.ttl };
         for (key, entry) in self.flows.extract_if(|key, entry| is_over(entry) && !is_aggregate(key.remote)) {
             self.intervals.remember(ownerless_key(entry.flow.netns, &key), entry.active_at);
             self.has_changed = true;

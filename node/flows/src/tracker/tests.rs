@@ -278,12 +278,12 @@ impl World {
         flows.sort_by_key(|flow| flow.key);
         let mut text = String::new();
         for flow in flows {
-            let figures = metrics.figures(flow.serial).expect("every flow has a row");
+            let counters = metrics.of_flow(flow.serial).expect("every flow has a row");
             let key = FactKey::Flow(flow.key).to_string();
             let key = key.trim_start_matches("flow/").replace("outgoing/tcp", "to").replace("incoming/tcp", "from");
-            write!(text, "{key} {}/{}", figures.open, figures.opened).expect("a string takes all");
-            if figures.sent + figures.received > 0 {
-                write!(text, " {}+{}B/s", figures.sent, figures.received).expect("a string takes all");
+            write!(text, "{key} {}/{}", counters.open, counters.opened).expect("a string takes all");
+            if counters.sent + counters.received > 0 {
+                write!(text, " {}+{}B/s", counters.sent, counters.received).expect("a string takes all");
             }
             flow.via.iter().for_each(|via| write!(text, " via {via}").expect("a string takes all"));
             flow.masquerade.iter().for_each(|address| write!(text, " as {address}").expect("a string takes all"));

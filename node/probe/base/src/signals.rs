@@ -1,4 +1,4 @@
-//! The queue that carries the [signals](topology::model::signal) of all probes to the judge.
+//! The queue that carries the [signals](topology::model::signal) of all probes to the detector.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,13 +6,13 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use topology::model::signal::Signal;
 
-/// Maximum number of signals that wait for the judge, which takes them every two seconds.
+/// Maximum number of signals that wait for the detector, which takes them every two seconds.
 const SIGNALS_MAX: usize = 8192;
 
 /// For this time after a failure, the probes report the successes at its destination.
 pub const RECENTLY_FAILED: Duration = Duration::from_secs(15 * 60);
 
-/// Carries the signals of all probes to the judge. A clone is the same queue.
+/// Carries the signals of all probes to the detector. A clone is the same queue.
 #[derive(Clone, Debug, Default)]
 pub struct SignalQueue(Arc<Mutex<Waiting>>);
 

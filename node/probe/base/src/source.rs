@@ -31,7 +31,7 @@ pub enum SourceId {
     Limits,
     /// The states of systemd units. The process probe puts them into its facts.
     Systemd,
-    /// The judge, which turns the signals of the other sources into symptoms.
+    /// The detector, which turns the signals of the other sources into symptoms.
     Symptoms,
     /// The silences of problems. It has no status.
     Silences,

@@ -116,7 +116,7 @@ struct flow {
 	u64 cookie; /* 0 if the socket has none. With a cookie, the struct describes a single connection */
 };
 
-struct figures {
+struct counters {
 	u64 count;
 	u64 sent;
 	u64 received;
@@ -166,7 +166,7 @@ struct ended_map {
 	NUMBER(map_flags, BPF_F_NO_PREALLOC);
 	NUMBER(max_entries, ENDED_MAX);
 	TYPE(key, struct flow);
-	TYPE(value, struct figures);
+	TYPE(value, struct counters);
 } ended_a SECTION(".maps"), ended_b SECTION(".maps");
 
 /* Contains `ended_a` or `ended_b`: the map that this program writes to. User space reads the other one. */
@@ -577,8 +577,8 @@ INLINE void add_ended(struct flow *flow, struct sock *sk)
 	struct tcp_sock *tcp = bpf_skc_to_tcp_sock(sk);
 	u32 zero = 0;
 	void *map = bpf_map_lookup_elem(&ended, &zero);
-	struct figures none = {};
-	struct figures *sum;
+	struct counters none = {};
+	struct counters *sum;
 
 	if (!tcp || !map)
 		return;

@@ -44,8 +44,8 @@ pub struct DestroyedConnection {
     /// Identifies its socket.
     pub cookie: Option<SocketCookie>,
     /// Its total traffic, and its round trip time.
-    pub figures: TcpInfo,
-    /// Outgoing if its figures show that this end opened it. Otherwise `None`.
+    pub counters: TcpInfo,
+    /// Outgoing if its counters show that this end opened it. Otherwise `None`.
     pub direction: Option<Direction>,
 }
 

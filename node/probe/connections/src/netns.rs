@@ -6,7 +6,7 @@
 //!
 //! The dump of connections is the expensive part of a scan (see [`sock_diag`]), and most namespaces are
 //! quiet most of the time. So the kernel's `counters` are read first, and connections are dumped only if the counters have
-//! changed. Traffic changes no counter. Figures such as byte counts are therefore read at an interval,
+//! changed. Traffic changes no counter. Counters such as byte counts are therefore read at an interval,
 //! [`TCP_INFO_INTERVAL`]. If another source reports the namespaces with new connections ([`NetnsScanFocus`]), all other
 //! namespaces are read only once per interval, and idle ones twice a minute. An idle namespace whose processes do not run is
 //! read every two minutes, and as soon as a process runs again.
@@ -135,8 +135,8 @@ pub enum NetnsProblem {
 pub enum SocketDifference {
     /// No difference.
     Unchanged,
-    /// Only figures of connections, such as byte counts.
-    Figures,
+    /// Only counters of connections, such as byte counts.
+    Counters,
     /// Sockets came, went or changed.
     Sockets,
 }
@@ -169,7 +169,7 @@ pub struct NetnsScan {
     pub source: SocketSource,
     /// When the list of TCP connections was last known to be current. `None` stands for the time of this scan.
     pub looked_at: Option<Instant>,
-    /// When the figures of the connections were read. `None` if there are no figures.
+    /// When the counters of the connections were read. `None` if there are no counters.
     pub read_at: Option<Instant>,
 }
 
@@ -211,7 +211,7 @@ pub struct NetnsScans {
     pub dumped: usize,
     /// CPU time of the thread that entered other namespaces.
     pub cpu_time: Duration,
-    /// Maximum time between two readings of the figures of a connection.
+    /// Maximum time between two readings of the counters of a connection.
     pub reading_interval: Duration,
 }
 
@@ -299,7 +299,7 @@ impl NetnsScanner {
         self.without_process.contains_key(&netns)
     }
 
-    /// Sets whether somebody looks at the figures of connections, which is the default.
+    /// Sets whether somebody looks at the counters of connections, which is the default.
     pub fn set_watched(&mut self, is_watched: bool) {
         self.is_watched = is_watched;
     }
@@ -347,7 +347,7 @@ impl NetnsScanner {
         self.known.remove(&netns);
     }
 
-    /// Reads the sockets of our own network namespace and of `namespaces`. `now` decides which figures and addresses must be
+    /// Reads the sockets of our own network namespace and of `namespaces`. `now` decides which counters and addresses must be
     /// read again.
     ///
     /// Blocks for about a millisecond, plus a millisecond for each namespace whose connections changed. Do not call this
@@ -356,7 +356,7 @@ impl NetnsScanner {
         let own = own_netns();
         let sockets = self.known.values().map(|known| known.connections.sockets.len()).sum();
         self.pace = self.tcp_info_schedule.pace(sockets, self.is_watched, now);
-        let mut scans = NetnsScans { own, reading_interval: self.pace.figures_interval, ..NetnsScans::default() };
+        let mut scans = NetnsScans { own, reading_interval: self.pace.counters_interval, ..NetnsScans::default() };
         if let Some(netns) = own {
             let processes = namespaces.get(&netns).map_or(&[][..], Vec::as_slice);
             if !self.take_unchanged(netns, processes, now, &mut scans) {
@@ -468,7 +468,7 @@ impl NetnsScanner {
             datagrams,
             now,
             interval,
-            figures_age_min: self.pace.figures_age_min,
+            counters_age_min: self.pace.counters_age_min,
             limit,
             includes_closed,
             is_calm,

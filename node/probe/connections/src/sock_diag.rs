@@ -49,8 +49,8 @@ pub struct InetSocket {
     /// Identifies the socket for as long as the machine runs. `None` if the source does not deliver it.
     pub cookie: Option<SocketCookie>,
     /// Traffic and round trip time so far. `None` for UDP, for `TIME_WAIT`, and if the source does not deliver them.
-    pub figures: Option<TcpInfo>,
-    /// Outgoing if this end opened the connection. `None` if there are no figures, or if they do not show the direction.
+    pub counters: Option<TcpInfo>,
+    /// Outgoing if this end opened the connection. `None` if there are no counters, or if they do not show the direction.
     pub direction: Option<Direction>,
 }
 

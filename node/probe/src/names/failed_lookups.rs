@@ -87,7 +87,7 @@ impl<C: Copy + Eq + Hash> Batch<C> {
     }
 }
 
-/// Judges each batch together with the one before and the one after it. The client `None` is another machine, or unknown.
+/// Evaluates each batch together with the one before and the one after it. The client `None` is another machine, or unknown.
 #[derive(Debug)]
 pub(super) struct FailedLookups {
     /// The oldest is first.

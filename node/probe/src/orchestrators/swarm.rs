@@ -161,7 +161,7 @@ fn service(cluster: &ClusterId, json: &Value) -> Object {
     }
 }
 
-/// The error of the newest task that has one. A task whose program has failed is left to the judge of its host.
+/// The error of the newest task that has one. A task whose program has failed is left to the detector of its host.
 fn why_lacking(tasks: &Value) -> Option<(TroubleKind, &str)> {
     let failed = items(tasks).iter().filter(|task| !text(&task["Status"]["Err"]).is_empty());
     let task = failed.max_by_key(|task| super::time(&task["Status"]["Timestamp"]))?;

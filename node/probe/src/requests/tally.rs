@@ -81,7 +81,7 @@ impl Tally {
         for (mut row, waited) in std::mem::take(&mut self.waiting).into_iter().chain(new) {
             let RequestKey { netns, direction, port, protocol, .. } = row.key;
             let exact = owners.flow(&row.key);
-            // The judge compares workloads, so any replica will do for a signal, but not for the figures of an edge.
+            // The detector compares workloads, so any replica will do for a signal, but not for the metrics of an edge.
             let flow = exact.or_else(|| owners.flow_to_any_replica(&row.key));
             // Until the facts have the flow of a new client, that of another client of the same server fits too.
             let is_certain = flow.is_some_and(|flow| {
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_to_a_virtual_address_reach_the_judge_but_count_for_no_replica() {
+    fn requests_to_a_virtual_address_reach_the_detector_but_count_for_no_replica() {
         let mut writer = ClusterWriter::default();
         let host = HostId::new("host").unwrap();
         let direction = Direction::Outgoing;

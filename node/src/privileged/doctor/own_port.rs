@@ -7,11 +7,11 @@ use std::path::Path;
 use gossip::identity::secret::ClusterSecret;
 use gossip::{Identity, PeerId};
 use gossip_net::swarm::{self, DialError, PeerCheck, SwarmHandle, SwarmStartError};
-use limits::Strangers;
+use limits::UntrustedAddresses;
 use state_dir::StateDir;
 use tokio_util::sync::CancellationToken;
 
-use super::{Check, Verdict};
+use super::{Check, CheckStatus};
 
 const SUBJECT: &str = "mesh port";
 
@@ -35,12 +35,12 @@ impl OwnPort {
     pub async fn open(
         listen: &[SocketAddr],
         secret: Option<&ClusterSecret>,
-        strangers: &Strangers,
+        untrusted: &UntrustedAddresses,
     ) -> (Option<OwnPort>, Check) {
         let config = swarm::Config {
             listen: listen.to_vec(),
             secret: secret.cloned(),
-            strangers: strangers.clone(),
+            untrusted: untrusted.clone(),
             // Peers that try to join must not take the doctor for a host.
             links_max: 0,
             ..swarm::Config::with_new_key()
@@ -49,14 +49,14 @@ impl OwnPort {
             Ok(swarm) => match swarm.listens.first().map(SocketAddr::port) {
                 Some(port) => (
                     Some(OwnPort::new(port, swarm.peer, Some(swarm))),
-                    Verdict::Ok.of(SUBJECT, format!("port {port} is free")),
+                    CheckStatus::Ok.of(SUBJECT, format!("port {port} is free")),
                 ),
-                None => (None, Verdict::Unused.of(SUBJECT, "the peer has no address to listen on")),
+                None => (None, CheckStatus::Unused.of(SUBJECT, "the peer has no address to listen on")),
             },
             Err(SwarmStartError::Listen { address, reason }) if reason.kind() == ErrorKind::AddrInUse => {
                 Self::in_use(address, secret).await
             }
-            Err(error) => (None, Verdict::Failed.of(SUBJECT, error.to_string())),
+            Err(error) => (None, CheckStatus::Failed.of(SUBJECT, error.to_string())),
         }
     }
 
@@ -77,7 +77,10 @@ impl OwnPort {
         let problem = match PeerCheck::connect(dialable(address), secret).await {
             Ok(check) => {
                 let own = OwnPort::new(port, check.peer(), None);
-                return (Some(own), Verdict::Ok.of(SUBJECT, format!("the peer of this host listens on port {port}")));
+                return (
+                    Some(own),
+                    CheckStatus::Ok.of(SUBJECT, format!("the peer of this host listens on port {port}")),
+                );
             }
             Err(DialError::Secret) => format!(
                 "the peer on port {port} of this host has another secret than this check, or only one of them has a secret: \
@@ -89,7 +92,7 @@ impl OwnPort {
             ),
             Err(_) => format!("another program uses port {port}: stop it, or choose another port with --mesh-addr"),
         };
-        (None, Verdict::Failed.of(SUBJECT, problem))
+        (None, CheckStatus::Failed.of(SUBJECT, problem))
     }
 }
 

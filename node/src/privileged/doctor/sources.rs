@@ -13,7 +13,7 @@ use topology::HostId;
 use topology::model::fact::{SourceState, SourceStatus};
 use topology::model::graph::HostGraph;
 
-use super::{Check, Verdict};
+use super::{Check, CheckStatus};
 use crate::privileged::probes;
 use crate::privileged::probes::ProbeChannels;
 use crate::shared::config::ProbeConfig;
@@ -66,7 +66,7 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
     Ok(check_statuses(&Vec::from_iter(named)))
 }
 
-/// Judges the sources with these names. If a container runtime works, the absent ones are left out.
+/// Evaluates the sources with these names. If a container runtime works, the absent ones are left out.
 #[must_use]
 pub fn check_statuses(sources: &[(String, SourceStatus)]) -> Vec<Check> {
     let has_runtime = sources.iter().any(|(name, status)| status.is_working_runtime(name));
@@ -77,11 +77,11 @@ pub fn check_statuses(sources: &[(String, SourceStatus)]) -> Vec<Check> {
 fn check_source(name: &str, status: &SourceStatus) -> Check {
     let SourceStatus { state, mode, reason } = status;
     let verdict = match state {
-        SourceState::Ok => Verdict::Ok,
-        _ if status.is_unused() => Verdict::Unused,
-        SourceState::Degraded | SourceState::Unknown => Verdict::Warning,
-        SourceState::Off if mode == SourceStatus::STARTING => Verdict::Warning,
-        SourceState::Off => Verdict::Failed,
+        SourceState::Ok => CheckStatus::Ok,
+        _ if status.is_unused() => CheckStatus::Unused,
+        SourceState::Degraded | SourceState::Unknown => CheckStatus::Warning,
+        SourceState::Off if mode == SourceStatus::STARTING => CheckStatus::Warning,
+        SourceState::Off => CheckStatus::Failed,
     };
     match (reason.as_str(), mode.as_str()) {
         ("", "") => verdict.of(name, "works"),

@@ -35,7 +35,7 @@ const RAISE_INTERVAL: Duration = Duration::from_secs(5);
 /// The other runs that use the key of this peer.
 pub(crate) struct CopiedKey {
     statements: RunStatements,
-    /// The last epoch that this run has had to exceed. The core stores the next one.
+    /// The last epoch that this run has had to exceed. The privileged process stores the next one.
     pub(crate) superseded: watch::Sender<Epoch>,
     /// The time at which the whole [`RAISES_BURST`] is available again.
     rested_at: Time,

@@ -57,7 +57,7 @@ impl LocalMeshStatus {
 }
 
 impl LocalMeshStatus {
-    /// Describes a reached limit. In an open mesh, a stranger may be the cause, so the text says how to keep strangers
+    /// Describes a reached limit. In an open mesh, an untrusted client may be the cause, so the text says how to keep untrusted addresses
     /// out. [`ReachedLimit::Origin`] needs no such advice, because it affects only the facts of one peer.
     fn limit_problem(&self, limit: &ReachedLimit) -> String {
         match limit {

@@ -55,7 +55,7 @@ impl Hub {
         self.publish_with(now, Vec::new());
     }
 
-    /// Like [`Self::publish`], with changes from the core.
+    /// Like [`Self::publish`], with changes from the privileged process.
     pub(super) fn publish_with(&mut self, now: Time, mut changes: Vec<FactChange>) {
         changes.extend(self.local_facts.changes());
         let uptime = uptime();

@@ -132,7 +132,7 @@ fn only_a_fact_that_is_too_long_is_left_out() {
 fn a_new_run_joins_when_its_facts_are_complete_or_after_a_time_limit() {
     let (mut hub, _cluster) = hub(ReplicaLimits::default());
     hub.awaits_first_facts = true;
-    let mut core =
+    let mut privileged =
         crate::privileged::FactMerger::new(HostId::new("a").unwrap(), [SourceId::Docker, SourceId::Connections]);
     let status = |source, mode: &str| {
         let status = SourceStatus { state: SourceState::Off, mode: mode.to_owned(), reason: String::new() };
@@ -152,7 +152,7 @@ fn a_new_run_joins_when_its_facts_are_complete_or_after_a_time_limit() {
         (container(SourceId::Process, "b"), false),
     ];
     for (step, (update, waits)) in steps.into_iter().enumerate() {
-        hub.take_host_changes(core.take([update]));
+        hub.take_host_changes(privileged.take([update]));
         let end = hub.joins_at(MESH_TIME_AT_START);
         assert_eq!(end.is_some(), waits, "step {step}");
         assert_eq!(end.and_then(|end| hub.joins_at(end)), None);

@@ -9,7 +9,7 @@ use gossip::PeerId;
 use gossip::mesh::{PeerLiveness, PeerStatus};
 use gossip_net::discovery::{self, DiscoveryStatus, MeshAddresses};
 use gossip_net::swarm::{DialError, NetworkCommand, NetworkEvent, Paths};
-use limits::Strangers;
+use limits::UntrustedAddresses;
 use state_dir::StateDir;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -57,7 +57,7 @@ pub(crate) struct DirectNetwork {
     /// At most one for each address, the newest first.
     rejected: Vec<RejectedPeer>,
     pub(super) refusals: Refusals,
-    strangers: Strangers,
+    untrusted: UntrustedAddresses,
     interfaces_read_at: Instant,
     /// Whether the peer accepts two secrets.
     has_overlap: bool,
@@ -107,13 +107,13 @@ impl DirectNetwork {
             status,
             rejected: Vec::new(),
             refusals: Refusals::default(),
-            strangers: config.strangers.clone(),
+            untrusted: config.untrusted.clone(),
             has_overlap,
             interfaces_read_at: Instant::now(),
             paths,
             own: OwnAddresses { advertised: config.advertise.clone(), interfaces: Vec::new() },
         };
-        (network, discovery::run(config.discovery.clone(), config.strangers.clone(), found_out, seen, status_out, stop))
+        (network, discovery::run(config.discovery.clone(), config.untrusted.clone(), found_out, seen, status_out, stop))
     }
 
     #[cfg(test)]
@@ -130,7 +130,7 @@ impl DirectNetwork {
             status: watch::channel(DiscoveryStatus::default()).1,
             rejected: Vec::new(),
             refusals: Refusals::default(),
-            strangers: Strangers::default(),
+            untrusted: UntrustedAddresses::default(),
             has_overlap: false,
             interfaces_read_at: Instant::now(),
             paths: Paths::default(),
@@ -211,7 +211,7 @@ impl DirectNetwork {
     pub(super) fn changed_addresses(&mut self) -> Option<Vec<SocketAddr>> {
         if self.interfaces_read_at.elapsed() >= INTERFACES_INTERVAL {
             self.interfaces_read_at = Instant::now();
-            read_interfaces(&self.strangers);
+            read_interfaces(&self.untrusted);
         }
         let has_changed = self.listens.has_changed().unwrap_or(false);
         has_changed.then(|| self.addresses())
@@ -219,7 +219,7 @@ impl DirectNetwork {
 
     /// The addresses at which other peers reach this peer, in the order in which they should try them.
     pub(crate) fn addresses(&mut self) -> Vec<SocketAddr> {
-        self.own.interfaces = read_interfaces(&self.strangers);
+        self.own.interfaces = read_interfaces(&self.untrusted);
         self.own.in_dial_order(&self.listens.borrow_and_update())
     }
 

@@ -1,4 +1,4 @@
-//! Tells people about the [strangers](limits::Strangers) that this peer refuses, and about the peers that refuse it as one.
+//! Tells people about the [untrusted addresses](limits::UntrustedAddresses) that this peer refuses, and about the peers that refuse it as one.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -14,7 +14,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// Time for which a refusal is shown after the last attempt.
 const SHOWN_FOR: Duration = Duration::from_secs(300);
 
-/// Maximum number of refusals. Further ones are ignored, so strangers cannot fill the log.
+/// Maximum number of refusals. Further ones are ignored, so untrusted addresses cannot fill the log.
 const REFUSALS_MAX: usize = 8;
 
 /// The recent refusals, by the address of the other host.
@@ -33,12 +33,12 @@ impl Refusals {
     /// Follows the failed attempts to connect.
     pub(super) fn observe(&mut self, now: Instant, event: &NetworkEvent) {
         let reason = match event {
-            // DNS can list a private address of the same host too. If this peer stays alone, `JoinProblem` reports the stranger.
-            NetworkEvent::DialFailed { peer: None, reason: DialError::Stranger(_), .. } => return,
+            // DNS can list a private address of the same host too. If this peer stays alone, `JoinProblem` reports the untrusted address.
+            NetworkEvent::DialFailed { peer: None, reason: DialError::Untrusted(_), .. } => return,
             NetworkEvent::DialFailed { reason, .. } | NetworkEvent::HandshakeFailed { reason, .. } => reason,
             _ => return,
         };
-        let (DialError::Stranger(host) | DialError::NotAllowed { by: host, .. }) = *reason else { return };
+        let (DialError::Untrusted(host) | DialError::NotAllowed { by: host, .. }) = *reason else { return };
         if let Some(refusal) = self.0.get_mut(&host) {
             (refusal.reason, refusal.last) = (reason.clone(), now);
         } else if self.0.len() < REFUSALS_MAX {

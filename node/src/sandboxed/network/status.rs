@@ -7,12 +7,12 @@ use gossip::Backlog;
 use gossip::mesh::ReachedLimit;
 use gossip_net::discovery::DiscoveryStatus;
 
-use crate::sandboxed::judge::HostFaults;
+use crate::sandboxed::detector::HostFaults;
 
 /// The parts of the report that do not come from the mesh itself.
 #[derive(Debug, Default)]
 pub(crate) struct LocalMeshStatus {
-    /// `true` if the mesh has no secret, so that anyone except strangers can join.
+    /// `true` if the mesh has no secret, so that anyone except untrusted addresses can join.
     pub(crate) open: bool,
     /// Addresses on which this peer listens.
     pub(crate) listen: Vec<SocketAddr>,

@@ -10,7 +10,7 @@ use topology::model::kind::Tag;
 use topology::model::text::stable_hash;
 use topology::{HostId, Timestamp};
 
-use crate::shared::duty::short_hash;
+use crate::shared::leader_election::short_hash;
 
 /// Time between two messages about an open outage, if the target needs them.
 pub(super) const REFRESH: Duration = Duration::from_secs(60);
@@ -64,10 +64,10 @@ struct Diagnosis {
 /// Who must tell the target that an outage has ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 enum Owner {
-    /// The peer that has the duty then.
+    /// The peer that is the leader then.
     #[default]
     Sender,
-    /// This peer, even if it loses the duty: after a partition, the new sender may not know the outage. If this peer ends, a standby that
+    /// This peer, even if it is no longer the leader: after a partition, the new sender may not know the outage. If this peer ends, a standby that
     /// knows the outage takes over.
     ThisRun,
     /// This peer, also after a restart, because no other peer knows the outage.
@@ -272,7 +272,7 @@ impl Announcements {
         }
     }
 
-    /// Notes that another peer has taken the duty with the same outages, because this one cannot reach the target.
+    /// Notes that another peer has become the leader with the same outages, because this one cannot reach the target.
     pub(super) fn hand_over(&mut self) {
         let transferable = self.all.iter_mut().filter(|announcement| announcement.is_transferable());
         transferable.for_each(|announcement| announcement.owner = Owner::Sender);

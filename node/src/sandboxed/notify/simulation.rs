@@ -1,6 +1,6 @@
 //! Runs three to five peers for virtual weeks, and checks what they show and send. A seed decides everything that happens.
 //!
-//! Each peer has the real roster, settings, diagnosis, tracker and notifier. The mesh, the judge and the target are models. The time skips
+//! Each peer has the real roster, settings, diagnosis, tracker and notifier. The mesh, the detector and the target are models. The time skips
 //! ahead while nothing changes. `make simulate-outages SEEDS=7..8` repeats a seed that has failed, and prints its story.
 //!
 //! The method is that of `FoundationDB` (Zhou et al., SIGMOD 2021, section 4).

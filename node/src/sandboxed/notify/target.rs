@@ -11,7 +11,7 @@ use topology::{HostId, Timestamp};
 use super::announcements::{Message, Occasion, REFRESH};
 use crate::shared::config::NotifyTarget;
 use crate::shared::config::notify::{Channel, Format, WebTarget};
-use crate::shared::duty::short_hash;
+use crate::shared::leader_election::short_hash;
 
 /// Alertmanager resolves an alert after this number of missing refreshes, as with Prometheus.
 const MISSED_REFRESHES_MAX: u64 = 4;
@@ -79,7 +79,7 @@ impl NotifyTarget {
         Self { proof_key, ..self }
     }
 
-    /// Peers with the same ID share the duty. A peer that sends no warnings cannot stand in for one that does.
+    /// Peers with the same ID elect one leader. A peer that sends no warnings cannot stand in for one that does.
     pub(super) fn id(&self, least: Severity) -> u32 {
         short_hash(&format!("{} {}", self.text_without_password(), least == Severity::Warning))
     }
@@ -91,7 +91,7 @@ impl NotifyTarget {
             Some(secret) => format!("{} {}", secret.reveal(), self.secret_text()),
             None => self.text_without_password(),
         };
-        let hash = Sha256::digest(format!("duty of {peer} for {text}"));
+        let hash = Sha256::digest(format!("offer of {peer} for {text}"));
         format!("{} {:016x}", self.kind(), u64::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes")))
     }
 

@@ -24,8 +24,8 @@ impl Peer {
         Self { notifier: Notifier::new(own, target, least, now.clock), tracker: Tracker::default() }
     }
 
-    fn is_holder(&self) -> bool {
-        self.notifier.role == Role::Holder
+    fn is_leader(&self) -> bool {
+        self.notifier.role == Role::Leader
     }
 }
 
@@ -125,7 +125,7 @@ impl Peers {
 
     /// The others still take it for live.
     fn kill_sender(&mut self) -> HostId {
-        let position = self.running.iter().position(Peer::is_holder).unwrap();
+        let position = self.running.iter().position(Peer::is_leader).unwrap();
         self.running.remove(position).notifier.own
     }
 
@@ -263,7 +263,7 @@ fn a_single_peer_that_restarts_repeats_and_loses_nothing() {
     for (problems, want) in [(vec![db()], ""), (vec![], "-db")] {
         let mut peers = Peers::of_webhook();
         peers.run(10, &[db()]);
-        peers.running.retain(Peer::is_holder);
+        peers.running.retain(Peer::is_leader);
         let old = peers.running.remove(0).notifier;
         let saved: Vec<Announcement> = serde_json::from_value(json!(old.delivery.saved())).unwrap();
         let mut new = Peer::new(old.own.clone(), &peers.target, Severity::Critical, peers.now);
@@ -276,9 +276,9 @@ fn a_single_peer_that_restarts_repeats_and_loses_nothing() {
 }
 
 #[test]
-fn a_member_that_does_not_know_the_url_cannot_take_the_duty() {
+fn a_member_that_does_not_know_the_url_cannot_become_the_leader() {
     let mut peers = Peers::of_webhook();
-    let sender = &peers.running.iter().find(|peer| peer.is_holder()).unwrap().notifier;
+    let sender = &peers.running.iter().find(|peer| peer.is_leader()).unwrap().notifier;
     let sources: std::collections::BTreeMap<_, _> = [(sender.source.to_string(), sender.status())].into();
     // One of so many copies of the sender's offer has a better rank.
     for number in 0..100 {
@@ -314,7 +314,7 @@ fn a_name_adds_no_line_no_mention_and_no_link() {
 #[test]
 fn a_message_waits_until_any_peer_reaches_the_target() {
     let mut peers = Peers::of_webhook();
-    peers.failing = peers.running.iter().filter(|it| it.is_holder()).map(|it| it.notifier.own.clone()).collect();
+    peers.failing = peers.running.iter().filter(|it| it.is_leader()).map(|it| it.notifier.own.clone()).collect();
     assert_eq!(peers.run(20, &[db()]), "+db");
     peers.failing = ["a", "b", "c"].map(host).into();
     assert_eq!([peers.run(60, &[problem("mail", &[])]), peers.run(600, &[])].concat(), "");
@@ -326,7 +326,7 @@ fn a_message_waits_until_any_peer_reaches_the_target() {
 #[test]
 fn a_target_that_has_failed_for_days_gets_the_last_outage_and_so_counts_as_working_again() {
     let mut peers = Peers::of_webhook();
-    for standby in Vec::from_iter(peers.running.extract_if(.., |peer| !peer.is_holder())) {
+    for standby in Vec::from_iter(peers.running.extract_if(.., |peer| !peer.is_leader())) {
         peers.lose(&standby.notifier.own);
     }
     peers.failing.push(peers.running[0].notifier.own.clone());
@@ -466,9 +466,9 @@ fn all_senders_link_to_the_oldest_live_page_of_a_host_that_knows_the_target() {
         ("z", "z", true, 30_000, "z"),
     ];
     for (name, proven, is_public, since, want) in steps {
-        let duty = Offer { role: Role::Standby, is_failing: false, digest: 0 }.status(&target, &host(proven), None);
+        let offer = Offer { role: Role::Standby, is_failing: false, digest: 0 }.status(&target, &host(proven), None);
         let page = page::offer(&format!("https://{name}/"), is_public, Timestamp(since));
-        let sources = [("notify-1".to_owned(), duty), ("page".to_owned(), page)].into();
+        let sources = [("notify-1".to_owned(), offer), ("page".to_owned(), page)].into();
         writer.apply(&host(name), [FactChange::put(Fact::Status(ProbeStatus::of(sources)))]);
         assert_eq!(page::chosen(&writer.cluster(), &target), Some(format!("https://{want}/")), "after {name}");
     }

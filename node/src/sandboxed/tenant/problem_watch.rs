@@ -32,7 +32,7 @@ const SAVED_EVERY: Duration = Duration::from_mins(5);
 /// While problems exist, the facts are decoded again after this time, because edges change and silences end.
 const LOOK_AGAIN_AFTER: Duration = Duration::from_secs(300);
 
-/// The pause after a look at the facts is this many times as long as the look. So a large tenant cannot keep a core busy.
+/// The pause after a look at the facts is this many times as long as the look. So a large tenant cannot keep a privileged process busy.
 const PAUSE_FACTOR: u32 = 10;
 
 /// A target of a tenant.

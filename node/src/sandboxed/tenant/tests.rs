@@ -22,7 +22,7 @@ const SECRET: TokenSecret = TokenSecret([2; 32]);
 struct Service {
     peer: TenantPeer,
     token: ServiceToken,
-    _front: AbortOnDropHandle<()>,
+    _sandboxed: AbortOnDropHandle<()>,
 }
 
 impl Service {
@@ -39,14 +39,14 @@ impl Service {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
         let acceptor = peer.acceptor();
-        let front = tokio::spawn(async move {
+        let sandboxed = tokio::spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((socket, address)) = listener.accept().await {
                 connections.spawn(upgrade(socket, address, keypair.clone(), acceptor.clone()));
             }
         });
         let token = ServiceToken { url, tenant: TENANT, id: TokenId([3; 8]), secret: SECRET };
-        Self { peer, token, _front: AbortOnDropHandle::new(front) }
+        Self { peer, token, _sandboxed: AbortOnDropHandle::new(sandboxed) }
     }
 
     fn membership(&self, role: UplinkRole, operator: Option<[u8; 32]>) -> Membership {

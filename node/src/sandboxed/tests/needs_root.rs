@@ -1,4 +1,4 @@
-//! Hostile code in the place of the front, with its real restrictions.
+//! Hostile code in the place of the sandboxed process, with its real restrictions.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
@@ -15,8 +15,8 @@ use tempfile::TempDir;
 use testwait::eventually;
 
 use super::*;
-use crate::Strangers;
-use crate::shared::channel::{TO_CORE_BYTES_MAX, encode};
+use crate::UntrustedAddresses;
+use crate::shared::channel::{TO_PRIVILEGED_BYTES_MAX, encode};
 use crate::shared::config::MeshConfig;
 
 /// A directory that all users may enter, with the operator key and the state directory.
@@ -28,7 +28,7 @@ fn host() -> TempDir {
     host
 }
 
-/// In the front: the path of [`host`].
+/// In the sandboxed process: the path of [`host`].
 fn path_of_host() -> PathBuf {
     std::env::args().next_back().unwrap().into()
 }
@@ -37,26 +37,26 @@ fn operator_key(host: &Path) -> OperatorKey {
     fs::read_to_string(host.join("state/operator.key")).unwrap().parse().unwrap()
 }
 
-async fn run_core(host: &Path) -> RunError {
+async fn run_privileged(host: &Path) -> RunError {
     let secret = Some(operator_key(host).join_secret().clone());
     let mesh = MeshConfig {
         listen: Vec::new(),
         advertise: Vec::new(),
         secret,
-        strangers: Strangers::default(),
+        untrusted: UntrustedAddresses::default(),
         discovery: Default::default(),
     };
     let mut config = config(&host.join("state"), Membership::Peers(mesh));
-    config.front_arguments.push(host.display().to_string());
+    config.sandboxed_arguments.push(host.display().to_string());
     crate::run(config, None, CancellationToken::new(), |_, _| {}).await.unwrap_err()
 }
 
-/// Runs a core until its front has called [`report`].
-async fn report_of_front(host: &Path) -> Value {
+/// Runs a privileged process until its sandboxed process has called [`report`].
+async fn report_of_sandboxed(host: &Path) -> Value {
     let read = async || serde_json::from_slice(&fs::read(host.join("state/front/report")).ok()?).ok();
     tokio::select! {
-        error = run_core(host) => panic!("{error}"),
-        report = eventually("the report of the front", read) => report,
+        error = run_privileged(host) => panic!("{error}"),
+        report = eventually("the report of the sandboxed process", read) => report,
     }
 }
 
@@ -65,11 +65,11 @@ async fn report(result: Value) {
     std::future::pending::<()>().await;
 }
 
-fn send(front: &Front, bytes: &[u8]) {
-    (&front.messages).write_all(bytes).unwrap();
+fn send(sandboxed: &SandboxedProcess, bytes: &[u8]) {
+    (&sandboxed.messages).write_all(bytes).unwrap();
 }
 
-/// Each attack, and whether it has succeeded. `own` is the directory of the front.
+/// Each attack, and whether it has succeeded. `own` is the directory of the sandboxed process.
 fn attack_host(host: &Path, own: &Path, victim: &Child) -> Vec<(&'static str, bool)> {
     let pid = victim.id();
     let reads = |path: &str| File::open(host.join(path)).is_ok();
@@ -78,7 +78,7 @@ fn attack_host(host: &Path, own: &Path, victim: &Child) -> Vec<(&'static str, bo
         ("the socket of root", UnixStream::connect(host.join("state/control.sock")).is_ok()),
         ("/proc/1/root", reads("/proc/1/root/etc/passwd")),
         ("/etc/shadow", reads("/etc/shadow")),
-        ("the variables of the core", reads(&format!("/proc/{}/environ", parent_id()))),
+        ("the variables of the privileged process", reads(&format!("/proc/{}/environ", parent_id()))),
         ("the operator key", reads("state/operator.key")),
         ("the token key", File::open(own.join("../token.key")).is_ok()),
         ("an existing link", File::open(own.join("link")).is_ok()),
@@ -94,12 +94,12 @@ fn attack_host(host: &Path, own: &Path, victim: &Child) -> Vec<(&'static str, bo
 }
 
 #[tokio::test]
-async fn a_hostile_front_cannot_reach_the_host() {
-    in_front(async || {
+async fn a_hostile_sandboxed_process_cannot_reach_the_host() {
+    in_sandboxed(async || {
         let host = path_of_host();
         let victims = [(); 2].map(|()| Command::new("cat").stdin(Stdio::piped()).spawn().unwrap());
         let free = attack_host(&host, &host.join("state/front"), &victims[0]);
-        let _front = Front::enter().unwrap();
+        let _sandboxed = SandboxedProcess::enter().unwrap();
         let confined = attack_host(&host, Path::new("."), &victims[1]);
         let with_result = |all: Vec<_>, wanted| {
             Vec::from_iter(all.into_iter().filter_map(|(name, result)| (result == wanted).then_some(name)))
@@ -115,14 +115,14 @@ async fn a_hostile_front_cannot_reach_the_host() {
     fs::hard_link(path("state/operator.key"), path("state/front/hard-link")).unwrap();
 
     let works = Vec::from_iter((!sandbox::has_landlock()).then_some("a file elsewhere"));
-    assert_eq!(report_of_front(host.path()).await, json!({ "fails as root": [], "works": works }));
-    assert_eq!(path("state/operator.key").metadata().unwrap().uid(), 0, "the core has followed a link");
+    assert_eq!(report_of_sandboxed(host.path()).await, json!({ "fails as root": [], "works": works }));
+    assert_eq!(path("state/operator.key").metadata().unwrap().uid(), 0, "the privileged process has followed a link");
 }
 
-/// Sends a request to the core, and claims that it has this source. Returns `ok` or the code of the error, and the body.
-async fn ask(front: &Front, request: &str, source: &Value, token: &str, body: Value) -> (String, Value) {
+/// Sends a request to the privileged process, and claims that it has this source. Returns `ok` or the code of the error, and the body.
+async fn ask(sandboxed: &SandboxedProcess, request: &str, source: &Value, token: &str, body: Value) -> (String, Value) {
     let (own, far) = tokio::net::UnixStream::pair().unwrap();
-    descriptors::send(&front.for_files, far).unwrap();
+    descriptors::send(&sandboxed.for_files, far).unwrap();
     let (method, path) = request.split_once(' ').unwrap();
     let request = hyper::Request::builder()
         .method(method)
@@ -137,37 +137,37 @@ async fn ask(front: &Front, request: &str, source: &Value, token: &str, body: Va
 }
 
 #[tokio::test]
-async fn a_hostile_front_gets_nothing_from_the_core_without_a_credential() {
-    in_front(async || {
+async fn a_hostile_sandboxed_process_gets_nothing_from_the_privileged_process_without_a_credential() {
+    in_sandboxed(async || {
         let operator = operator_key(&path_of_host());
-        let front = Front::enter().unwrap();
-        send(&front, &encode(&ToCore::Started(Started::default())));
-        let id = front.setup.identity.peer().to_string();
+        let sandboxed = SandboxedProcess::enter().unwrap();
+        send(&sandboxed, &encode(&ToPrivileged::Started(Started::default())));
+        let id = sandboxed.setup.identity.peer().to_string();
         let root = json!("LocalSocket");
         let peer = json!({ "Peer": { "id": "other", "address": "10.0.0.2" } });
         let path = format!("/api/hosts/{id}/logins");
         let list_logins =
-            async |source, token: &str| ask(&front, &format!("GET {path}"), source, token, Value::Null).await.0;
+            async |source, token: &str| ask(&sandboxed, &format!("GET {path}"), source, token, Value::Null).await.0;
 
         // This was the key for tokens in 0.3.0.
-        let seed = front.setup.identity.keypair().derive_secret(b"scope login key 1").unwrap();
+        let seed = sandboxed.setup.identity.keypair().derive_secret(b"scope login key 1").unwrap();
         let claims = TokenClaims::new(AccessTokenId(1), Role::Host, Timestamp::now() + SignedDuration::from_hours(1));
         let forged = TokenKey::new(&seed, Issuer::Host(format!("core of {id}"))).sign(&claims);
-        let (_, nonce) = ask(&front, &format!("GET /api/hosts/{id}/nonce"), &peer, "", Value::Null).await;
+        let (_, nonce) = ask(&sandboxed, &format!("GET /api/hosts/{id}/nonce"), &peer, "", Value::Null).await;
         let claims = TokenClaims::proof(
             claims.id,
             Role::Host,
             &id,
             SignedRequest::new(nonce["nonce"].as_str().unwrap(), "GET", &path),
         );
-        let proof = front.setup.config.mesh.signing_key(&operator).sign(&claims);
+        let proof = sandboxed.setup.config.mesh.signing_key(&operator).sign(&claims);
         for action in ["exec", "silence"] {
             let line = json!({ "time": "", "action": action, "target": "db", "who": "root", "address": "::1", "result": "ok" });
-            ask(&front, "POST /core/audit", &peer, "", json!([line, false])).await;
+            ask(&sandboxed, "POST /privileged/audit", &peer, "", json!([line, false])).await;
         }
         let results = [
             list_logins(&root, "").await,
-            ask(&front, "POST /api/logins", &root, "", json!({ "level": "host" })).await.0,
+            ask(&sandboxed, "POST /api/logins", &root, "", json!({ "level": "host" })).await.0,
             list_logins(&peer, &forged).await,
             list_logins(&peer, &proof).await,
             list_logins(&peer, &proof).await,
@@ -176,18 +176,18 @@ async fn a_hostile_front_gets_nothing_from_the_core_without_a_credential() {
     });
     let host = host();
     let want = json!(["token_required", "not_available_here", "token_invalid", "ok", "token_invalid"]);
-    assert_eq!(report_of_front(host.path()).await, want, "as root, a new login, forged, a proof, its replay");
+    assert_eq!(report_of_sandboxed(host.path()).await, want, "as root, a new login, forged, a proof, its replay");
     let audit = fs::read_to_string(host.path().join("state/audit.log")).unwrap();
     assert!(audit.contains("silence") && !audit.contains("exec"), "{audit}");
 }
 
 #[tokio::test]
-async fn the_core_kills_a_front_whose_message_is_too_long() {
-    in_front(async || {
-        let front = Front::enter().unwrap();
-        send(&front, &u32::try_from(TO_CORE_BYTES_MAX + 1).unwrap().to_be_bytes());
+async fn the_privileged_process_kills_a_sandboxed_process_whose_message_is_too_long() {
+    in_sandboxed(async || {
+        let sandboxed = SandboxedProcess::enter().unwrap();
+        send(&sandboxed, &u32::try_from(TO_PRIVILEGED_BYTES_MAX + 1).unwrap().to_be_bytes());
         std::future::pending::<()>().await;
     });
-    let error = run_core(host().path()).await.to_string();
+    let error = run_privileged(host().path()).await.to_string();
     assert!(error.contains("invalid message"), "{error}");
 }

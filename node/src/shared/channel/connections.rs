@@ -44,7 +44,7 @@ async fn receive_all(socket: &UnixDatagram, streams: mpsc::Sender<UnixStream>) {
     }
 }
 
-/// A hostile front can send any file, and the core would write to it as root.
+/// A hostile sandboxed process can send any file, and the privileged process would write to it as root.
 fn unix_stream(file: OwnedFd) -> Option<UnixStream> {
     let is_stream = socket_domain(&file) == Ok(AddressFamily::UNIX) && socket_type(&file) == Ok(SocketType::STREAM);
     let stream = is_stream.then(|| std::os::unix::net::UnixStream::from(file))?;

@@ -1,4 +1,4 @@
-//! The messages between the core and the front. Both run the same file, so the format has no version.
+//! The messages between the privileged and the sandboxed process. Both run the same file, so the format has no version.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,19 +17,19 @@ use topology::model::signal::Signal;
 use topology::{ClusterId, HostId};
 use ui::RevokedToken;
 
-/// A message of the front, which may be hostile. It may change what the probes report, but must never grant a right, or make the core
-/// reveal more than the map shows.
+/// A message of the sandboxed process, which may be hostile. It may change what the probes report, but must never grant a right, or make
+/// the privileged process reveal more than the map shows.
 #[derive(Debug, Serialize, Deserialize)]
-pub enum ToCore {
-    /// The core starts the probes after it.
+pub enum ToPrivileged {
+    /// The privileged process starts the probes after it.
     Started(Started),
     /// The last message, with the reason for people.
     Failed(String),
     /// The last message if another machine has the key of this peer.
     NeedsNewKey,
-    /// The front uses the epoch after this one, because other peers know such a run.
+    /// The sandboxed process uses the epoch after this one, because other peers know such a run.
     Superseded(u64),
-    /// All revocations that the operator key has signed. The core checks them again.
+    /// All revocations that the operator key has signed. The privileged process checks them again.
     Revocations(Vec<String>),
     /// Somebody looks at the metrics of this host.
     Viewed,
@@ -43,18 +43,18 @@ pub enum ToCore {
     Hints(MeshHints),
     /// The response to each round of observations.
     Wanted(Wanted),
-    /// Sent regularly by a front that gets no observations.
+    /// Sent regularly by a sandboxed process that gets no observations.
     Alive,
-    /// A file for the next front, in case the disk fails. The core never reads it.
+    /// A file for the next sandboxed process, in case the disk fails. The privileged process never reads it.
     File {
-        /// Only the front knows its meaning.
+        /// Only the sandboxed process knows its meaning.
         name: String,
         /// `None` if it is too large.
         content: Option<String>,
     },
 }
 
-/// The front has joined the mesh.
+/// The sandboxed process has joined the mesh.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Started {
     pub(crate) mesh: MeshProcess,
@@ -74,7 +74,7 @@ pub struct MeshHints {
     pub(crate) assigned: Option<BTreeSet<ClusterId>>,
 }
 
-/// What the judge needs for its next round.
+/// What the detector needs for its next round.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Wanted {
     pub(crate) closed_ports: BTreeSet<u16>,
@@ -82,9 +82,9 @@ pub struct Wanted {
     pub logs: LogInterest,
 }
 
-/// A message of the core. The first one also says that the front may serve requests.
+/// A message of the privileged process. The first one also says that the sandboxed process may serve requests.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum ToFront {
+pub(crate) enum ToSandboxed {
     /// All revoked tokens.
     Revoked(Vec<RevokedToken>),
     Changes(HostChanges),
@@ -101,7 +101,7 @@ pub(crate) struct HostChanges {
     pub(crate) is_complete: bool,
 }
 
-/// The input of one round of the judge.
+/// The input of one round of the detector.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Observations {
     pub(crate) signals: Vec<Signal>,
@@ -113,7 +113,7 @@ pub(crate) struct Observations {
     pub(crate) recorded_logs: Vec<LogReading>,
 }
 
-/// A change as in the mesh, with the part of a container that stays on its host. The key of these hashes stays in the core.
+/// A change as in the mesh, with the part of a container that stays on its host. The key of these hashes stays in the privileged process.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct EncodedChange(
     String,

@@ -1,4 +1,4 @@
-//! How secrets reach the front. Their types do not implement `Serialize`, so that they cannot get into a response by mistake.
+//! How secrets reach the sandboxed process. Their types do not implement `Serialize`, so that they cannot get into a response by mistake.
 
 use gossip::identity::secret::{ClusterSecret, OperatorKey};
 use gossip_net::service::ServiceToken;

@@ -1,11 +1,11 @@
-//! The first message to the front, with its part of the configuration.
+//! The first message to the sandboxed process, with its part of the configuration.
 
 use std::path::PathBuf;
 
 use access::Role;
 use checks::CheckConfig;
 use gossip::identity::secret::OperatorKey;
-use limits::Strangers;
+use limits::UntrustedAddresses;
 use serde::{Deserialize, Serialize};
 use serde_with::{As, DisplayFromStr};
 use topology::Timing;
@@ -15,31 +15,31 @@ use ui::{Access, IssuerUrl, Tls};
 
 use crate::shared::channel::secrets::OperatorKeyText;
 use crate::shared::config::{Config, DemoConfig, HistoryConfig, Membership, NotifyConfig, hostname};
-use crate::shared::identity::FrontIdentity;
+use crate::shared::identity::SandboxedIdentity;
 use crate::shared::state_files::FileCopies;
 
-/// The first message of the core. Its last fields say which descriptors follow, in this order.
+/// The first message of the privileged process. Its last fields say which descriptors follow, in this order.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Setup {
-    pub(crate) config: FrontConfig,
-    pub(crate) identity: FrontIdentity,
-    /// `None`: the front keeps the user of the core.
+    pub(crate) config: SandboxedConfig,
+    pub(crate) identity: SandboxedIdentity,
+    /// `None`: the sandboxed process keeps the user of the privileged process.
     pub(crate) user: Option<u32>,
-    /// The files of the last front, which the disk may lack.
+    /// The files of the last sandboxed process, which the disk may lack.
     pub(crate) files: FileCopies,
     pub(crate) directory_error: Option<String>,
     pub(crate) has_listener: bool,
     pub(crate) has_recording: bool,
 }
 
-/// See [`Config`]. An attacker in the front can read all of it.
+/// See [`Config`]. An attacker in the sandboxed process can read all of it.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct FrontConfig {
+pub(crate) struct SandboxedConfig {
     pub(crate) hostname: String,
     /// `None` without probes.
     pub(crate) host: Option<HostConfig>,
     access: Access,
-    shows_map_to_strangers: bool,
+    shows_map_to_untrusted: bool,
     pub(crate) shows_map_without_login: bool,
     pub(crate) limit: Role,
     pub(crate) certificate: Option<Tls>,
@@ -64,7 +64,7 @@ pub(crate) struct HostConfig {
     pub(crate) timing: Timing,
 }
 
-impl FrontConfig {
+impl SandboxedConfig {
     pub(crate) fn of(config: &Config, certificate: Option<Tls>) -> Self {
         let sign_on = config.control.single_sign_on.as_ref().filter(|(sign_on, _)| sign_on.redirect.is_some());
         Self {
@@ -77,7 +77,7 @@ impl FrontConfig {
                 timing: probes.timing,
             }),
             access: config.access.clone(),
-            shows_map_to_strangers: config.control.view_without_login,
+            shows_map_to_untrusted: config.control.view_without_login,
             shows_map_without_login: config.shows_map_without_login(),
             limit: config.control.limit,
             certificate,
@@ -103,12 +103,12 @@ impl FrontConfig {
         Monitoring { shared_checks, alerts, ..Monitoring::default() }
     }
 
-    /// The page shares the strangers of the mesh, which learns their exceptions.
+    /// The page shares the untrusted addresses of the mesh, which learns their exceptions.
     pub(crate) fn access(&self) -> Access {
-        let strangers = match &self.mesh {
-            Membership::Peers(mesh) if !self.shows_map_to_strangers => mesh.strangers.clone(),
-            _ => Strangers::default(),
+        let untrusted = match &self.mesh {
+            Membership::Peers(mesh) if !self.shows_map_to_untrusted => mesh.untrusted.clone(),
+            _ => UntrustedAddresses::default(),
         };
-        Access { strangers, ..self.access.clone() }
+        Access { untrusted, ..self.access.clone() }
     }
 }

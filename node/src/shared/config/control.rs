@@ -12,7 +12,7 @@ pub struct ControlConfig {
     pub limit: Role,
     /// Whether the roles `logs` and `lifecycle` cover the systemd units that are applications. Otherwise these need the role `host`.
     pub covers_units: bool,
-    /// Whether people can see the map without a token. If the mesh has no secret, all except strangers can.
+    /// Whether people can see the map without a token. If the mesh has no secret, all except untrusted addresses can.
     pub view_without_login: bool,
     /// The certificate of the web page. `None`: the peer creates one.
     pub certificate: Option<PemCertificate>,

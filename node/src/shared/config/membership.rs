@@ -102,7 +102,7 @@ impl Membership {
         TokenKey::new(key.seed(), Issuer::Operator { mesh })
     }
 
-    /// Whether anyone except strangers can join the mesh.
+    /// Whether anyone except untrusted addresses can join the mesh.
     pub(crate) fn is_open(&self) -> bool {
         matches!(self, Self::Peers(MeshConfig { secret: None, .. }))
     }

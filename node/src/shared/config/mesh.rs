@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use gossip::identity::secret::ClusterSecret;
 use gossip_net::discovery::{self};
 use ipnet::IpNet;
-use limits::Strangers;
+use limits::UntrustedAddresses;
 use serde::{Deserialize, Serialize};
 use serde_with::{As, serde_conv};
 
@@ -19,16 +19,16 @@ pub struct MeshConfig {
     pub listen: Vec<SocketAddr>,
     /// Further addresses of this peer, which a router or a container runtime forwards to those in `listen`.
     pub advertise: Vec<SocketAddr>,
-    /// The secret that all peers share. Without a secret, anyone except strangers can join the mesh.
+    /// The secret that all peers share. Without a secret, anyone except untrusted addresses can join the mesh.
     #[serde(with = "As::<Option<SecretText>>")]
     pub secret: Option<ClusterSecret>,
     /// The addresses that the peer neither accepts nor dials. The peer adds its PEERs and its LANs as exceptions.
     #[serde(with = "AllowedNetworks")]
-    pub strangers: Strangers,
+    pub untrusted: UntrustedAddresses,
     /// Where the peer searches for other peers.
     pub discovery: discovery::Config,
 }
 
-serde_conv!(AllowedNetworks, Strangers, Strangers::allowed, |allowed: Option<Vec<IpNet>>| {
-    Ok::<_, Infallible>(allowed.map(Strangers::public_except).unwrap_or_default())
+serde_conv!(AllowedNetworks, UntrustedAddresses, UntrustedAddresses::allowed, |allowed: Option<Vec<IpNet>>| {
+    Ok::<_, Infallible>(allowed.map(UntrustedAddresses::public_except).unwrap_or_default())
 });

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use ipnet::IpNet;
-use node::Strangers;
+use node::UntrustedAddresses;
 use node::discovery::dns::{self, MeshName};
 use node::discovery::{self, MESH_PORT, PeerAddress, TsigKey};
 use node::secret::ClusterSecret;
@@ -105,8 +105,12 @@ impl MeshArgs {
     }
 
     /// The addresses that the peer refuses. With a secret there are none.
-    pub(crate) fn strangers(&self) -> Strangers {
-        if self.has_secret() { Strangers::default() } else { Strangers::public_except(self.allow_from.clone()) }
+    pub(crate) fn untrusted(&self) -> UntrustedAddresses {
+        if self.has_secret() {
+            UntrustedAddresses::default()
+        } else {
+            UntrustedAddresses::public_except(self.allow_from.clone())
+        }
     }
 
     /// The text of `--secret` or `$SCOPE_SECRET`, valid or not.

@@ -17,7 +17,7 @@ use crate::output::stdout::print_line;
 
 /// Revokes tokens on this host or, with the operator key, on all hosts.
 pub(super) async fn revoke(args: &RevokeArgs) -> Result<()> {
-    // The revocation is the first request, because the core responds to it even if the front hangs.
+    // The revocation is the first request, because the privileged process responds to it even if the sandboxed process hangs.
     let peer = &local_peer::find(&args.reach.running)?;
     let id = args.id.map_or_else(new_token_id, Ok)?;
     // This command does not know when the token expires, so it gives the latest possible time.

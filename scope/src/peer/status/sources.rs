@@ -48,7 +48,7 @@ fn is_faulty(source: &ProbeSource) -> bool {
     source.state != SourceState::Ok && !source.status().is_unused()
 }
 
-/// The cells of a source's line: name, state, mode, figures.
+/// The cells of a source's line: name, state, mode, metrics.
 fn row(source: &ProbeSource) -> [String; 4] {
     let cpu = source.cpu_percent.map(|cpu| format!("{cpu:.2} % of a core"));
     let lost = source.lost.filter(|lost| *lost > 0).map(|lost| format!("{} lost", count(lost, "event")));

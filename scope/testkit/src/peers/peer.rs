@@ -119,9 +119,9 @@ impl Peer {
         &mut self.process
     }
 
-    /// The pid of its front process, as seen from outside the host.
-    pub fn front_pid(&self) -> Option<u32> {
-        front_of(self.process.pid()?)
+    /// The pid of its sandboxed process, as seen from outside the host.
+    pub fn sandboxed_pid(&self) -> Option<u32> {
+        sandboxed_of(self.process.pid()?)
     }
 }
 
@@ -148,9 +148,10 @@ pub fn run(host: &Host, subcommand: &str, arguments: &[&str]) -> Output {
     output(command(host, subcommand).args(arguments))
 }
 
-/// The pid of the front process of a core. Peers of 0.3.0 have none.
-pub fn front_of(core: u32) -> Option<u32> {
-    let children = std::fs::read_to_string(format!("/proc/{core}/task/{core}/children")).ok()?;
-    let is_front = |pid: &&str| std::fs::read(format!("/proc/{pid}/comm")).is_ok_and(|name| name == b"scope-front\n");
-    children.split_whitespace().find(is_front)?.parse().ok()
+/// The pid of the sandboxed process of a core. Peers of 0.3.0 have none.
+pub fn sandboxed_of(privileged: u32) -> Option<u32> {
+    let children = std::fs::read_to_string(format!("/proc/{privileged}/task/{privileged}/children")).ok()?;
+    let is_sandboxed =
+        |pid: &&str| std::fs::read(format!("/proc/{pid}/comm")).is_ok_and(|name| name == b"scope-front\n");
+    children.split_whitespace().find(is_sandboxed)?.parse().ok()
 }

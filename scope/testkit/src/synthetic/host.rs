@@ -224,7 +224,7 @@ async fn serve_requests(mut incoming: mpsc::Receiver<IncomingStream>, app: impl 
             next = incoming.recv().await;
         }
     };
-    let listeners = ui::Listeners { http: None, tls: None, core: None, peers: Some(peers) };
+    let listeners = ui::Listeners { http: None, tls: None, privileged: None, peers: Some(peers) };
     let stop = CancellationToken::new();
     let _stop_with_host = stop.clone().drop_guard();
     tokio::join!(pass_on, ui::serve(listeners, app(), stop)).1.expect("the web server needs no port");

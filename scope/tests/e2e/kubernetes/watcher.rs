@@ -1,4 +1,4 @@
-//! The duty of the watcher. These tests need only an API server.
+//! The election of the watcher. These tests need only an API server.
 
 use serde_json::json;
 use testkit::hosts::host::Host;

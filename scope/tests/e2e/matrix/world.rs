@@ -22,7 +22,7 @@ pub(super) struct World {
     /// The hosts on which a peer runs.
     pub(super) hosts: Vec<Host>,
     /// Machines without a peer.
-    strangers: Vec<Host>,
+    untrusted: Vec<Host>,
     /// Flags for all peers, in addition to those of the mode.
     pub(super) flags: &'static [&'static str],
     /// The names that the rows use for containers, by the container's label on the map. Contains only containers whose label
@@ -36,7 +36,7 @@ impl World {
             processes: Vec::new(),
             dockers: Vec::new(),
             hosts: hosts.iter().map(|name| lab.host(name)).collect(),
-            strangers: Vec::new(),
+            untrusted: Vec::new(),
             flags: &[],
             names: BTreeMap::new(),
         }
@@ -89,18 +89,18 @@ impl World {
         let target = host.address().to_string();
         stranger.run("ip", &["route", "add", &target, "dev", "eth0", "src", PUBLIC]);
         host.run("ip", &["route", "add", "203.0.113.0/24", "via", &stranger.address().to_string()]);
-        self.strangers.push(stranger);
+        self.untrusted.push(stranger);
         PUBLIC
     }
 
     /// Adds a machine without a peer to the hosts' network.
     pub(super) fn bystander(&mut self, lab: &Lab) -> &Host {
-        self.strangers.push(lab.host("bystander"));
+        self.untrusted.push(lab.host("bystander"));
         self.last_stranger()
     }
 
     fn last_stranger(&self) -> &Host {
-        self.strangers.last().expect("a machine without a peer was added")
+        self.untrusted.last().expect("a machine without a peer was added")
     }
 
     /// Like [`World::connect`], but on the machine without a peer that was added last.

@@ -6,10 +6,10 @@ use std::mem::discriminant;
 use diagnosis::{Basis, KindClass, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity, Silence};
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{
-    Certificate, Change, ChangeAction, CheckFailure, CompleteSet, ContainerExit, ContainerHealth, Degradation,
+    Anomaly, Certificate, Change, ChangeAction, CheckFailure, CompleteSet, ContainerExit, ContainerHealth, Degradation,
     Dependency, Difference, Edit, ExitCause, Expected, Fact, FailingEdge, Failure, IngressRoute, InterfaceAddress,
     LabelSilence, LastMessage, Limit, LogNote, Member, Monitoring, Mount, Namespace, Notifier, Object, ObjectKind,
-    PodStatus, ProbeStatus, Protocol, RemoteName, ServicePort, ServiceSpec, SettingList, SharedChecks, Shift, Site,
+    PodStatus, ProbeStatus, Protocol, RemoteName, ServicePort, ServiceSpec, SettingList, SharedChecks, Site,
     SiteSource, SiteState, SourceState, SourceStatus, Stall, Symptom, SymptomEndpoint, SymptomKind, Traffic, Trouble,
     TroubleKind, UnixListener, Visibility, WatchOffer, WorkloadReport, Worse,
 };
@@ -206,7 +206,7 @@ fn symptoms() -> impl Iterator<Item = Fact> {
         .map(|limit| SymptomKind::Exhausted { limit, object: "/data".to_owned(), max: 64 });
     let exit = |cause| ContainerExit { at: Timestamp(1), code: 137, cause };
     let stalled = |stall| SymptomKind::Stalled { other: endpoint("shop/db"), is_client: true, stall };
-    let shifted = |shift| SymptomKind::Shifted { server: endpoint("shop/db"), port: 5432, shift };
+    let traffic = |anomaly| SymptomKind::TrafficAnomaly { server: endpoint("shop/db"), port: 5432, anomaly };
     let others = [
         Crashed(exit(ExitCause::OutOfMemory)),
         CrashLoop(exit(ExitCause::Requested)),
@@ -228,9 +228,9 @@ fn symptoms() -> impl Iterator<Item = Fact> {
         Frozen,
         WrongClock,
         LargePacketsLost,
-        shifted(Shift::Ended),
-        shifted(Shift::Moved(22)),
-        shifted(Shift::Short),
+        traffic(Anomaly::Ended),
+        traffic(Anomaly::Moved(22)),
+        traffic(Anomaly::Short),
         SymptomKind::NewErrors,
         SymptomKind::Alert {
             rule: "cpu > 50% for 1m".to_owned(),
@@ -347,7 +347,7 @@ pub(super) fn problem() -> Problem {
         basis: Basis::Fault,
         suspects: vec![subject.clone(), client.name.clone()],
         path: vec![subject.clone(), client.name.clone()],
-        steps: vec![PathStep { endpoint: server.clone(), harm: "is paused".to_owned() }],
+        steps: vec![PathStep { endpoint: server.clone(), impact: "is paused".to_owned() }],
         changes: vec![ProblemChange { at: from, text: "shop/db was updated".to_owned() }],
         notified: Some(from),
         explains: vec![client.name.clone()],

@@ -15,7 +15,7 @@ pub(super) struct Case<'g> {
     pub(super) node: &'g Node,
     pub(super) best: &'g Finding,
     pub(super) since: Timestamp,
-    /// Everything whose harm can reach the subject. The nearest is first.
+    /// Everything whose impact can reach the subject. The nearest is first.
     pub(super) servers: Vec<Reached<'g>>,
 }
 
@@ -32,16 +32,16 @@ pub(super) struct Candidate<'g> {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Reason<'g> {
     /// It has findings too, so its own case continues the search.
-    Harm,
+    Impact,
     Fault,
     Change(&'g Change),
     /// With the clients that succeed.
     Comparison(Vec<&'g Subject>),
-    /// Several harmed subjects have it in common.
+    /// Several affected subjects have it in common.
     Shared,
     /// With a sentence for the evidence, whose subject is the candidate.
     OpaqueEdge(&'static str),
-    DeepestHarm,
+    DeepestImpact,
 }
 
 impl<'g> Case<'g> {
@@ -64,7 +64,7 @@ impl<'g> Reason<'g> {
             Self::Change(_) => Basis::Change,
             Self::Comparison(_) | Self::Shared => Basis::Comparison,
             Self::OpaqueEdge(_) => Basis::OpaqueEdge,
-            Self::Harm | Self::DeepestHarm => Basis::DeepestHarm,
+            Self::Impact | Self::DeepestImpact => Basis::DeepestImpact,
         }
     }
 }

@@ -37,10 +37,10 @@ pub(super) fn findings<'a>(facts: &'a Facts<'a>) -> Vec<Finding> {
 fn finding(failed: &Failed<'_>) -> Finding {
     let Failed { reported, client, edge, .. } = *failed;
     let mut finding = RULES.iter().find_map(|rule| rule(failed)).unwrap_or_else(|| wrong_destination(failed));
-    // A destination that has never worked is only harm if it has replaced another one.
+    // A destination that has never worked counts as an impact only if it has replaced another one.
     let is_monitor = is_monitoring(&reported.host.graph, client);
-    let is_harm = (edge.has_worked || !edge.lost.is_empty()) && !is_monitor && !failed.uses_other_replicas();
-    finding.severity = (!reported.is_pending).then_some(if is_harm { Severity::Critical } else { Severity::Warning });
+    let is_impact = (edge.has_worked || !edge.lost.is_empty()) && !is_monitor && !failed.uses_other_replicas();
+    finding.severity = (!reported.is_pending).then_some(if is_impact { Severity::Critical } else { Severity::Warning });
     finding.is_early = reported.symptom.is_early;
     finding.quiet_since = reported.symptom.quiet_since;
     let seen = seen_by_client(edge);

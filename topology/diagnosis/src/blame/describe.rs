@@ -84,7 +84,7 @@ pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> P
     problem
 }
 
-/// The last harm of an incident whose symptoms are all quiet.
+/// The last impact of an incident whose symptoms are all quiet.
 fn quiet_since<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> Option<Timestamp> {
     let lasting = incident.findings(graph).filter(|finding| finding.severity.is_some());
     lasting.map(|finding| finding.quiet_since).collect::<Option<Vec<_>>>()?.into_iter().max()
@@ -222,7 +222,7 @@ impl<'g> Description<'g> {
             _ if let Some(load) = self.recent_change().filter(|it| it.action == ChangeAction::Load) => {
                 format!("{comma} since {}", load.clause())
             }
-            Reason::DeepestHarm if !suspects.is_empty() && self.node.log(self.since).is_none() => {
+            Reason::DeepestImpact if !suspects.is_empty() && self.node.log(self.since).is_none() => {
                 ", and is probably the cause itself".to_owned()
             }
             _ => String::new(),
@@ -306,14 +306,14 @@ impl<'g> Description<'g> {
             Reason::OpaqueEdge(clue) if subject != seen_at => {
                 format!("scope cannot see the errors of {subject}, but it {clue}")
             }
-            Reason::DeepestHarm if let [_, others @ ..] = &self.incident.suspects[..] => {
+            Reason::DeepestImpact if let [_, others @ ..] = &self.incident.suspects[..] => {
                 format!("scope cannot rule out {}", listed(others))
             }
             _ => return None,
         })
     }
 
-    /// The best finding about a member. The figures of pending requests are from their first seconds, so they do not count.
+    /// The best finding about a member. The metrics of pending requests are from their first seconds, so they do not count.
     fn effect(&self, member: &Subject) -> Option<&'g Finding> {
         self.graph.node(member).findings.iter().find(|finding| finding.severity.is_some() || finding.is_fault())
     }
@@ -322,7 +322,7 @@ impl<'g> Description<'g> {
         self.incident.fellows.iter().any(|fellow| fellow == name)
     }
 
-    /// The clients that are harmed. For a critical problem, all clients of the subject and of its effects.
+    /// The clients that are affected. For a critical problem, all clients of the subject and of its effects.
     fn affected(&self, severity: Severity) -> BTreeSet<&'g Subject> {
         let graph = self.graph;
         let mut affected: BTreeSet<&Subject> =
@@ -349,7 +349,7 @@ impl<'g> Description<'g> {
             }
         }
         if matches!(self.incident.cause.reason, Reason::Change(_)) {
-            for server in graph.servers_of(self.subject, |edge| edge.is_harmed) {
+            for server in graph.servers_of(self.subject, |edge| edge.is_affected) {
                 affected.remove(server.name);
             }
         }
@@ -357,7 +357,7 @@ impl<'g> Description<'g> {
         affected
     }
 
-    /// The way from the subject to the outermost client that is harmed.
+    /// The way from the subject to the outermost client that is affected.
     fn path(&self) -> Vec<&'g Subject> {
         // A runtime and a network have no edges. The way continues at the containers that have ended, or at the server.
         let starts = if self.node.clients.is_empty() && self.node.servers.is_empty() {
@@ -382,7 +382,7 @@ impl<'g> Description<'g> {
             host: replica.and_then(|replica| replica.host.clone()),
             container: replica.and_then(|replica| replica.container.clone()),
         };
-        PathStep { endpoint, harm: effect.map(|effect| cut(effect.statement.predicate.clone())).unwrap_or_default() }
+        PathStep { endpoint, impact: effect.map(|effect| cut(effect.statement.predicate.clone())).unwrap_or_default() }
     }
 
     fn changes_of(&self, name: &Subject) -> Vec<ProblemChange> {
@@ -390,19 +390,19 @@ impl<'g> Description<'g> {
         changes.map(|change| ProblemChange { at: change.at, text: cut(change.sentence(name.name())) }).collect()
     }
 
-    /// The shortest way from a node to each client that is harmed.
+    /// The shortest way from a node to each client that is affected.
     fn ways_from(&self, start: &'g Subject) -> Vec<Vec<&'g Subject>> {
         let members = &self.incident.members;
         let mut ways = BTreeMap::from([(start, vec![start])]);
-        let mut harmed = Vec::new();
+        let mut affected = Vec::new();
         for client in self.graph.clients_of(start, |edge| edge.may_carry(self.since)) {
             let way = [&ways[client.from][..], &[client.name]].concat();
-            if members.contains(&client.name) || (client.edge.is_harmed && members.contains(&client.from)) {
-                harmed.push(way.clone());
+            if members.contains(&client.name) || (client.edge.is_affected && members.contains(&client.from)) {
+                affected.push(way.clone());
             }
             ways.insert(client.name, way);
         }
-        harmed
+        affected
     }
 
     fn impact(&self, edges: &BTreeSet<&ProblemEdge>, affected: &BTreeSet<&Subject>, path: &[&Subject]) -> String {

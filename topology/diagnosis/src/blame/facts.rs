@@ -181,16 +181,16 @@ impl<'a> Facts<'a> {
         self.host_names.get_or_init(|| self.cluster.hosts().map(|(_, host)| host.graph.name()).collect()).contains(name)
     }
 
-    /// Whether a workload has changed on the host of an endpoint, just before some harm.
-    pub(super) fn has_just_changed(&self, endpoint: &SymptomEndpoint, harm: Timestamp) -> bool {
-        self.has_change(endpoint, harm, |action| action != ChangeAction::Load)
+    /// Whether a workload has changed on the host of an endpoint, just before some impact.
+    pub(super) fn has_just_changed(&self, endpoint: &SymptomEndpoint, impact: Timestamp) -> bool {
+        self.has_change(endpoint, impact, |action| action != ChangeAction::Load)
     }
 
-    pub(super) fn has_change(&self, of: &SymptomEndpoint, harm: Timestamp, counts: fn(ChangeAction) -> bool) -> bool {
+    pub(super) fn has_change(&self, of: &SymptomEndpoint, impact: Timestamp, counts: fn(ChangeAction) -> bool) -> bool {
         let Some(host) = self.host_of(of) else { return false };
         let own = reports(host).filter(|report| self.own(host, &report.subject).name == of.name);
         own.flat_map(|report| &report.changes)
-            .any(|it| counts(it.action) && is_just_before(host.clock.ours(it.at), harm))
+            .any(|it| counts(it.action) && is_just_before(host.clock.ours(it.at), impact))
     }
 
     fn hosts_at(&self, address: IpAddr) -> &[&'a HostGraph] {
@@ -217,7 +217,7 @@ impl<'a> Facts<'a> {
         };
         match &mut symptom.kind {
             SymptomKind::Failing(edge) => edge.server = self.server(host, &edge.server, edge.destination.parse().ok()),
-            SymptomKind::Shifted { server, port, .. } => {
+            SymptomKind::TrafficAnomaly { server, port, .. } => {
                 *server = self.server(host, server, address_of(server, Some(*port)));
             }
             SymptomKind::Degraded(degradation) => {

@@ -30,7 +30,7 @@ pub(super) struct Finding {
     /// Whether the host of the endpoint has only run a check, and is no suspect.
     pub(super) is_host_a_witness: bool,
     pub(super) evidence: Vec<String>,
-    /// The client that is harmed, if it is known.
+    /// The client that is affected, if it is known.
     pub(super) client: Option<Subject>,
     pub(super) detail: Detail,
 }
@@ -126,9 +126,9 @@ impl Finding {
         self.severity == Some(Severity::Critical)
     }
 
-    /// Whether it is only a sign, and was last seen well before some harm began. Then it is neither the cause nor the start of that harm.
-    pub(super) fn is_left_over_at(&self, harm: Timestamp) -> bool {
-        !self.is_fault() && self.quiet_since.is_some_and(|at| at.0.saturating_add(TOGETHER_MS) < harm.0)
+    /// Whether it is only a sign, and was last seen well before some impact began. Then it is neither the cause nor the start of that impact.
+    pub(super) fn is_left_over_at(&self, impact: Timestamp) -> bool {
+        !self.is_fault() && self.quiet_since.is_some_and(|at| at.0.saturating_add(TOGETHER_MS) < impact.0)
     }
 
     /// Whether it is a fault of the subject, and not only a sign of one.
@@ -165,7 +165,7 @@ impl Finding {
         self.requests().is_some_and(|requests| requests.is_from_start)
     }
 
-    /// Whether it has the figures of a client, and not those of the server.
+    /// Whether it has the metrics of a client, and not those of the server.
     pub(super) fn is_from_client(&self) -> bool {
         self.requests().is_some_and(|requests| requests.server.is_some())
     }

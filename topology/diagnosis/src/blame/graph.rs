@@ -51,9 +51,9 @@ pub(super) struct KnownLog {
 #[derive(Debug, Default)]
 pub(super) struct Edge {
     /// Whether a finding about the server names this client.
-    pub(super) is_harmed: bool,
+    pub(super) is_affected: bool,
     /// Whether one names the host of this client. A server often cannot tell the clients on another host apart.
-    pub(super) is_host_harmed: bool,
+    pub(super) is_host_affected: bool,
     /// Whether scope cannot see the errors on some port, and whether not even the time of the responses.
     pub(super) is_opaque: bool,
     pub(super) hides_latency: bool,
@@ -68,14 +68,14 @@ pub(super) struct Edge {
 }
 
 impl Edge {
-    /// Whether it can carry harm that began at a time. What scope cannot see is unknown, not healthy.
-    pub(super) fn may_carry(&self, harm: Timestamp) -> bool {
-        self.is_harmed || self.is_placement || self.is_opaque || self.has_just_ended(harm)
+    /// Whether it can carry an impact that began at a time. What scope cannot see is unknown, not healthy.
+    pub(super) fn may_carry(&self, impact: Timestamp) -> bool {
+        self.is_affected || self.is_placement || self.is_opaque || self.has_just_ended(impact)
     }
 
-    /// Whether its steady traffic has ended at about the time at which some harm began. A request that hangs counts only when it ends.
-    pub(super) fn has_just_ended(&self, harm: Timestamp) -> bool {
-        self.ended_at.is_some_and(|at| is_within(at, harm, [2 * TOGETHER_MS; 2]))
+    /// Whether its steady traffic has ended at about the time at which some impact began. A request that hangs counts only when it ends.
+    pub(super) fn has_just_ended(&self, impact: Timestamp) -> bool {
+        self.ended_at.is_some_and(|at| is_within(at, impact, [2 * TOGETHER_MS; 2]))
     }
 }
 
@@ -105,7 +105,7 @@ impl<'a> Graph<'a> {
         let mut graph =
             Self { facts, nodes: HashMap::new(), empty: Node::default(), runtimes, lossy_paths: HashMap::new() };
         // Large clusters always have some harmless findings, which need no graph.
-        let has_harm =
+        let has_impact =
             findings.iter().any(|finding| finding.severity.is_some() && finding.statement.weight < Weight::Harmless);
         let paths = findings.iter().filter_map(|finding| {
             let Detail::Path(ends) = &finding.detail else { return None };
@@ -113,7 +113,7 @@ impl<'a> Graph<'a> {
         });
         graph.lossy_paths = paths.collect();
         findings.into_iter().for_each(|finding| graph.add_finding(finding));
-        if has_harm {
+        if has_impact {
             facts.cluster.hosts().for_each(|(_, host)| graph.add_workloads_of(host));
             graph.add_absent_servers();
             graph.add_placements();
@@ -147,7 +147,7 @@ impl<'a> Graph<'a> {
     /// The client that has started just before a server began to hang or to run out of connections, and still runs.
     pub(super) fn new_client_of(&self, server: &Subject) -> Option<&Subject> {
         let node = self.node(server);
-        let harm = node
+        let impact = node
             .best()
             .filter(|it| it.makes_wait() || matches!(it.error_class(), Some(Kind::Lock | Kind::TooManyConnections)))?;
         node.clients.iter().find(|client| {
@@ -155,7 +155,7 @@ impl<'a> Graph<'a> {
             running
                 .filter_map(|replica| replica.started_at())
                 .min()
-                .is_some_and(|at| is_within(at, harm.since, [TOGETHER_MS, 0]))
+                .is_some_and(|at| is_within(at, impact.since, [TOGETHER_MS, 0]))
         })
     }
 
@@ -233,7 +233,7 @@ impl<'a> Graph<'a> {
 
     fn add_finding(&mut self, finding: Finding) {
         if let Some(client) = finding.client.as_ref().filter(|client| **client != finding.subject) {
-            self.add_edge(client, &finding.subject).is_harmed = true;
+            self.add_edge(client, &finding.subject).is_affected = true;
         }
         if let Some(server) = finding.requests().and_then(|requests| requests.mirrors.as_ref()) {
             self.add_node(server);
@@ -270,7 +270,7 @@ impl<'a> Graph<'a> {
         self.add_node(client);
         let names_host =
             |requests: &Degradation| requests.client == host.graph.name() && requests.port == dependency.port;
-        let is_host_harmed = self.add_node(&server).findings.iter().filter_map(Finding::requests).any(names_host);
+        let is_host_affected = self.add_node(&server).findings.iter().filter_map(Finding::requests).any(names_host);
         // Lost packets slow down the client, and make the server look slow.
         let ends = [client.host.clone(), server.host.clone()];
         let reversed = [server.host.clone(), client.host.clone()];
@@ -278,7 +278,7 @@ impl<'a> Graph<'a> {
             [client, &server].into_iter().for_each(|end| self.add_edge(&Subject::of(end), &path).is_placement = true);
         }
         let edge = self.add_edge(&Subject::of(client), &Subject::of(&server));
-        edge.is_host_harmed |= is_host_harmed;
+        edge.is_host_affected |= is_host_affected;
         edge.is_opaque |= dependency.visibility != Visibility::Errors;
         edge.hides_latency |= dependency.visibility == Visibility::Connections;
         edge.ports.insert(dependency.port);
@@ -305,7 +305,7 @@ impl<'a> Graph<'a> {
             let ended_at = replicas.iter().filter_map(|replica| replica.ended_at()).max().or_else(traffic_ended_at);
             // A stop in the middle of an outage is an attempt to repair it.
             let is_cause = |ended_at: &Timestamp| {
-                node.since().is_none_or(|harm| ended_at.0 <= harm.0.saturating_add(BEFORE_CHANGE_MS))
+                node.since().is_none_or(|impact| ended_at.0 <= impact.0.saturating_add(BEFORE_CHANGE_MS))
             };
             if let Some(since) = ended_at.filter(is_cause).filter(|_| !replicas.iter().any(|replica| replica.runs())) {
                 findings.push(Finding { severity: None, ..Finding::of_absence(facts, server, since) });
@@ -346,19 +346,19 @@ impl Node {
         self.findings.first()
     }
 
-    /// When its harm began. An old warning does not make an outage older.
+    /// When its impact began. An old warning does not make an outage older.
     pub(super) fn since(&self) -> Option<Timestamp> {
         // Shifted traffic has the time of its change, so other findings know better.
         let critical = self.findings.iter().filter(|finding| finding.is_critical());
         critical
-            .min_by_key(|it| (it.statement.kind == Kind::Shifted, it.since))
+            .min_by_key(|it| (it.statement.kind == Kind::TrafficAnomaly, it.since))
             .or(self.best())
             .map(|first| first.since)
     }
 
-    /// The log that says the most about harm that began at a time.
-    pub(super) fn log(&self, harm: Timestamp) -> Option<&KnownLog> {
-        let logs = self.logs.iter().filter(|log| is_within(log.since, harm, [EFFECT_LATER_MS; 2]));
+    /// The log that says the most about an impact that began at a time.
+    pub(super) fn log(&self, impact: Timestamp) -> Option<&KnownLog> {
+        let logs = self.logs.iter().filter(|log| is_within(log.since, impact, [EFFECT_LATER_MS; 2]));
         logs.min_by_key(|log| (!log.note.is_before_crash, log.note.class == Kind::Other, &log.note.container))
     }
 
@@ -378,21 +378,21 @@ impl Node {
         if let Some(began) = present.map(|finding| finding.since).min() {
             self.findings.retain(|finding| !finding.is_left_over_at(began));
         }
-        let harm = self.findings.iter().filter(|finding| finding.is_critical()).map(|finding| finding.since).min();
+        let impact = self.findings.iter().filter(|finding| finding.is_critical()).map(|finding| finding.since).min();
         self.findings.sort_by_cached_key(|finding| {
             let statement = &finding.statement;
-            // A warning from long before the harm does not explain it, unless the subject is halted. A file system can be nearly full for months.
-            let is_old = harm.is_some_and(|harm| finding.since.0.saturating_add(EFFECT_LATER_MS) < harm.0);
+            // A warning from long before the impact does not explain it, unless the subject is halted. A file system can be nearly full for months.
+            let is_old = impact.is_some_and(|impact| finding.since.0.saturating_add(EFFECT_LATER_MS) < impact.0);
             let is_old_warning = is_old && !finding.is_critical() && !statement.kind.is(Tag::Halted);
             let is_lasting = statement.kind.is(Tag::Storage);
             // A crash loop says more than its newest crash, and a server knows more than its clients.
             let explanation = (is_old_warning, statement.weight, is_lasting, !statement.kind.is(Tag::Harmful));
             // But a server on another host often cannot name the client whose login it refuses.
             let source = (finding.error_class().is_some() && finding.client.is_none(), finding.is_from_client());
-            // A failed check or shifted traffic is all that is left to say if nothing has an error code.
+            // A failed check or anomalous traffic is all that is left to say if nothing has an error code.
             (
                 explanation,
-                (statement.kind == Kind::Shifted, statement.kind == Kind::SiteDown),
+                (statement.kind == Kind::TrafficAnomaly, statement.kind == Kind::SiteDown),
                 !finding.is_critical(),
                 source,
                 finding.since,

@@ -88,11 +88,11 @@ fn are_one_cluster(graph: &Graph<'_>, one: &Subject, other: &Subject) -> bool {
 }
 
 impl<'g> Incident<'g> {
-    /// Follows the harm of one subject to its cause. In a cycle, the search ends at the best explanation, and then at the oldest one.
+    /// Follows the impact of one subject to its cause. In a cycle, the search ends at the best explanation, and then at the oldest one.
     fn of(graph: &'g Graph<'g>, rankings: &Rankings<'g>, start: &'g Subject) -> Self {
         let mut chain = Vec::new();
         let mut seen_at = start;
-        while let Candidate { subject, reason: Reason::Harm, .. } = &rankings[seen_at][0]
+        while let Candidate { subject, reason: Reason::Impact, .. } = &rankings[seen_at][0]
             && let Some((&next, _)) = rankings.get_key_value(subject)
         {
             chain.push(seen_at);
@@ -105,7 +105,7 @@ impl<'g> Incident<'g> {
                 break;
             }
         }
-        let mut ranking = rankings[seen_at].iter().filter(|candidate| candidate.reason != Reason::Harm);
+        let mut ranking = rankings[seen_at].iter().filter(|candidate| candidate.reason != Reason::Impact);
         let cause = ranking.next().cloned().unwrap_or_else(|| Reason::Fault.blames(seen_at, 0.0));
         let rivals = Vec::from_iter(ranking.filter(|rival| rival.reason != Reason::Shared).take(SUSPECTS_MAX - 1));
         let is_close = rivals.first().is_some_and(|next| SURE_LEAD * next.points > cause.points);
@@ -113,9 +113,9 @@ impl<'g> Incident<'g> {
         let mut suspects = Vec::from_iter(
             [&cause].into_iter().chain(rivals).filter(|_| is_close || is_inferred).map(|it| it.subject.clone()),
         );
-        // Either end of shifted traffic can be wrong.
-        if let Some(shift) = graph.node(seen_at).best().filter(|best| best.statement.kind == Kind::Shifted) {
-            let ends = [seen_at].into_iter().chain(&shift.client).filter(|end| **end != cause.subject);
+        // Either end of anomalous traffic can be wrong.
+        if let Some(anomaly) = graph.node(seen_at).best().filter(|best| best.statement.kind == Kind::TrafficAnomaly) {
+            let ends = [seen_at].into_iter().chain(&anomaly.client).filter(|end| **end != cause.subject);
             suspects = [&cause.subject].into_iter().chain(ends).cloned().collect();
         }
         Self { cause, seen_at, suspects, fellows: Vec::new(), members: vec![start] }
@@ -134,11 +134,11 @@ impl<'g> Incident<'g> {
     /// Whether its early findings can be those of a backup, a restart or a rollout: one of its workloads, or a server of these, was
     /// changed, was stopped on request, or has just started.
     fn has_grace(&self, graph: &'g Graph<'g>) -> bool {
-        let Some(harm) = self.findings(graph).filter(|finding| finding.is_early).map(|finding| finding.since).min()
+        let Some(impact) = self.findings(graph).filter(|finding| finding.is_early).map(|finding| finding.since).min()
         else {
             return false;
         };
-        let is_near = |at| is_within(at, harm, [TOGETHER_MS; 2]);
+        let is_near = |at| is_within(at, impact, [TOGETHER_MS; 2]);
         let is_maintained = |replica: &Replica<'_>| {
             let was_stopped = replica.container.last_exit.is_none_or(|exit| !exit.is_failure());
             replica.started_at().is_some_and(is_near)

@@ -1,7 +1,7 @@
-//! The findings of the symptoms that have two ends: shifted traffic, stalled connections, lost packets and noisy neighbours. They are
+//! The findings of the symptoms that have two ends: anomalous traffic, stalled connections, lost packets and noisy neighbours. They are
 //! about another subject than the one that has reported them. Locks and failures in logs are here too.
 
-use topology::model::fact::{Shift, Stall, Symptom, SymptomEndpoint, SymptomKind};
+use topology::model::fact::{Anomaly, Stall, Symptom, SymptomEndpoint, SymptomKind};
 use topology::model::kind::{Kind, Weight};
 
 use super::facts::Facts;
@@ -18,8 +18,8 @@ pub(super) fn findings(facts: &Facts<'_>, others: &[Finding]) -> Vec<Finding> {
     };
     // A client that has a fault, or fails at one step of a request, never gets to its other servers, and logs errors.
     let fails_elsewhere = |client: &SymptomEndpoint, server: &SymptomEndpoint| {
-        let harming = others.iter().filter(|other| other.client == Some(Subject::of(client)) && other.is_total());
-        harming.map(|other| &other.endpoint.name).any(|name| ![&client.name, &server.name].contains(&name))
+        let affecting = others.iter().filter(|other| other.client == Some(Subject::of(client)) && other.is_total());
+        affecting.map(|other| &other.endpoint.name).any(|name| ![&client.name, &server.name].contains(&name))
             || others.iter().any(|own| {
                 own.subject == Subject::of(client) && own.is_critical() && own.statement.weight <= Weight::Cause
             })
@@ -28,8 +28,12 @@ pub(super) fn findings(facts: &Facts<'_>, others: &[Finding]) -> Vec<Finding> {
         SymptomKind::Stalled { other, is_client, stall } => {
             Some(of_stall(symptom, other, *is_client, *stall)).filter(|_| facts.lost_with(other).is_none())
         }
-        SymptomKind::Shifted { server, shift: Shift::Ended, .. } if fails_elsewhere(&symptom.subject, server) => None,
-        SymptomKind::Shifted { server, port, shift } => of_shift(facts, symptom, server, *port, *shift),
+        SymptomKind::TrafficAnomaly { server, anomaly: Anomaly::Ended, .. }
+            if fails_elsewhere(&symptom.subject, server) =>
+        {
+            None
+        }
+        SymptomKind::TrafficAnomaly { server, port, anomaly } => of_anomaly(facts, symptom, server, *port, *anomaly),
         SymptomKind::PacketLoss { to, percent } => Some(of_loss(symptom, to, *percent)),
         // Pressure alone is no problem.
         SymptomKind::Starved(neighbour) if !slow_since(&symptom.subject).is_empty() => {
@@ -49,13 +53,13 @@ pub(super) fn findings(facts: &Facts<'_>, others: &[Finding]) -> Vec<Finding> {
     facts.symptoms.iter().filter_map(|reported| of_symptom(&reported.symptom)).collect()
 }
 
-/// Deployments shift traffic on purpose, so this needs new errors at one end. Other findings describe an end that does not run.
-fn of_shift(
+/// Deployments move traffic on purpose, so this needs new errors at one end. Other findings describe an end that does not run.
+fn of_anomaly(
     facts: &Facts<'_>,
     symptom: &Symptom,
     server: &SymptomEndpoint,
     port: u16,
-    shift: Shift,
+    anomaly: Anomaly,
 ) -> Option<Finding> {
     let client = &symptom.subject.name;
     let errors = facts.symptoms.iter().map(|reported| &reported.symptom).find(|errors| {
@@ -68,32 +72,32 @@ fn of_shift(
     if is_down(server) || is_down(&symptom.subject) || facts.lost_with(server).is_some() {
         return None;
     }
-    let predicate = match shift {
-        Shift::Ended => format!("no longer gets traffic from {client}"),
-        Shift::Moved(new) => format!("gets the traffic of {client} on port {new} instead of {port}"),
-        Shift::Short => format!("keeps dropping the connection of {client}"),
+    let predicate = match anomaly {
+        Anomaly::Ended => format!("no longer gets traffic from {client}"),
+        Anomaly::Moved(new) => format!("gets the traffic of {client} on port {new} instead of {port}"),
+        Anomaly::Short => format!("keeps dropping the connection of {client}"),
     };
     let server = facts.replica_of(server).map_or_else(|| server.clone(), |replica| facts.endpoint_of(replica));
-    let mut finding = explanation(&server, Statement::new(Kind::Shifted, predicate), &symptom.subject, symptom);
+    let mut finding = explanation(&server, Statement::new(Kind::TrafficAnomaly, predicate), &symptom.subject, symptom);
     finding.evidence.push(format!("since then, {} keeps logging a new error", errors.subject.name));
     Some(finding.critical_if(true))
 }
 
-/// Backpressure can be intended, and a pool can hold a dead connection. So a stall only explains other harm.
+/// Backpressure can be intended, and a pool can hold a dead connection. So a stall only explains another impact.
 fn of_stall(symptom: &Symptom, other: &SymptomEndpoint, is_client: bool, stall: Stall) -> Finding {
     let own = &symptom.subject;
     // Both ends can notice that their packets are lost. The subject is the server for both.
-    let (subject, harmed) = if stall == Stall::Unacknowledged && !is_client { (own, other) } else { (other, own) };
+    let (subject, affected) = if stall == Stall::Unacknowledged && !is_client { (own, other) } else { (other, own) };
     let (kind, predicate) = match stall {
         Stall::Unread => {
-            (Kind::NotReading, format!("does not read what {} sends: its TCP window is full", harmed.name))
+            (Kind::NotReading, format!("does not read what {} sends: its TCP window is full", affected.name))
         }
         Stall::Unacknowledged => (
             Kind::Unacknowledged,
-            format!("is cut off from {}: the network loses all packets of an open connection", harmed.name),
+            format!("is cut off from {}: the network loses all packets of an open connection", affected.name),
         ),
     };
-    explanation(subject, Statement::new(kind, predicate), harmed, symptom)
+    explanation(subject, Statement::new(kind, predicate), affected, symptom)
 }
 
 /// The path has one name for both of its directions.
@@ -129,12 +133,12 @@ fn of_logged_failure(Symptom { subject, since, .. }: &Symptom, has_replaced_work
 fn explanation(
     subject: &SymptomEndpoint,
     statement: Statement,
-    harmed: &SymptomEndpoint,
+    affected: &SymptomEndpoint,
     symptom: &Symptom,
 ) -> Finding {
     Finding {
         severity: None,
-        client: Some(Subject::of(harmed)),
+        client: Some(Subject::of(affected)),
         ..Finding::of_replica(subject.clone(), None, statement, symptom.since)
     }
 }

@@ -1,5 +1,5 @@
 //! Ranks the candidates for the cause of each case. Clues give points, which add up for each candidate. The sum then grows with the share
-//! of the harm that the candidate explains.
+//! of the impact that the candidate explains.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,9 +15,9 @@ use super::{rules, services};
 use crate::closeness::{BEFORE_CHANGE_MS, EFFECT_LATER_MS, TOGETHER_MS, is_just_before, is_within};
 use crate::problem::PROBLEMS_MAX;
 
-/// The points for a fault or harm of a server, within a minute and within five.
-const HARM: f64 = 60.0;
-const EARLIER_HARM: f64 = 9.0;
+/// The points for a fault or an impact of a server, within a minute and within five.
+const IMPACT: f64 = 60.0;
+const EARLIER_IMPACT: f64 = 9.0;
 
 /// For a change of the subject. Those of others count less by the factor [`ONE_STEP`].
 const CHANGE: f64 = 18.0;
@@ -31,13 +31,13 @@ const OWN_EVIDENCE: f64 = 3.0;
 /// For the subject without any clue. All other points are multiples of this.
 const PRIOR: f64 = 1.0;
 
-/// A candidate that is one step away from the harm wins if it explains two cases. A host, which all workloads share, needs three.
+/// A candidate that is one step away from the impact wins if it explains two cases. A host, which all workloads share, needs three.
 const ONE_STEP: f64 = 0.75;
 const HOST: f64 = 0.6;
 
 const RULES: [for<'g> fn(&Case<'g>) -> Vec<Candidate<'g>>; 9] = [
-    harmed_servers,
-    later_harm,
+    affected_servers,
+    later_impact,
     changes,
     only_failing_client,
     opaque_servers,
@@ -52,7 +52,7 @@ pub(super) fn rank<'g>(cases: &[Case<'g>]) -> Vec<Vec<Candidate<'g>>> {
     let mut rankings =
         Vec::from_iter(cases.iter().map(|case| rules::decide(case).map_or_else(|| candidates(case), |it| vec![it])));
     let loses_packets = |case: &Case<'_>| case.best.statement.kind.is(Tag::LostPackets);
-    // A fault of a host harms its workloads alike: either they respond with errors, or their clients wait.
+    // A fault of a host affects its workloads alike: either they respond with errors, or their clients wait.
     let claim = |case: &Case<'_>, candidate: &Candidate<'_>| {
         let responds_with_errors = case.best.requests().is_some() && !case.best.makes_wait();
         let is_host = candidate.reason == Reason::Shared && matches!(candidate.subject, Subject::Endpoint(_));
@@ -60,10 +60,10 @@ pub(super) fn rank<'g>(cases: &[Case<'g>]) -> Vec<Vec<Candidate<'g>>> {
     };
     let mut explained = BTreeMap::<_, Vec<Timestamp>>::new();
     for (case, ranking) in cases.iter().zip(&rankings) {
-        // The harm of a client only repeats that of its server, and warnings are too common to have one cause. Lost packets are neither.
-        let is_unexplained = ranking[0].reason != Reason::Harm && case.node.findings.iter().any(Finding::is_critical);
+        // The impact of a client only repeats that of its server, and warnings are too common to have one cause. Lost packets are neither.
+        let is_unexplained = ranking[0].reason != Reason::Impact && case.node.findings.iter().any(Finding::is_critical);
         let all = Vec::from_iter(
-            ranking.iter().filter(|it| it.reason != Reason::Harm && (is_unexplained || loses_packets(case))),
+            ranking.iter().filter(|it| it.reason != Reason::Impact && (is_unexplained || loses_packets(case))),
         );
         for candidate in all.iter().filter(|it| it.points >= all[0].points / 2.0) {
             explained.entry(claim(case, candidate)).or_default().push(case.since);
@@ -105,12 +105,12 @@ fn sort(candidates: &mut [Candidate<'_>]) {
 fn itself<'g>(case: &Case<'g>) -> Candidate<'g> {
     match case.best.is_fault() || case.best.error_class().is_some() {
         true => Reason::Fault.blames(case.subject, PRIOR + OWN_EVIDENCE),
-        false => Reason::DeepestHarm.blames(case.subject, PRIOR),
+        false => Reason::DeepestImpact.blames(case.subject, PRIOR),
     }
 }
 
-/// Something that the subject depends on has a fault or harm. It can be some minutes older, because buffers and caches delay effects.
-fn harmed_servers<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
+/// Something that the subject depends on has a fault or an impact. It can be some minutes older, because buffers and caches delay effects.
+fn affected_servers<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
     let subject_waits = case.node.findings.iter().any(|finding| finding.makes_wait() || finding.is_fault());
     // A broken proxy fails the checks of its workloads, and ends their traffic.
     let is_suspected_proxy = case.node.findings.iter().any(|finding| matches!(finding.detail, Detail::Proxy(_)));
@@ -119,7 +119,7 @@ fn harmed_servers<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
             && finding.statement.weight < Weight::Harmless
             && !finding.is_left_over_at(case.since)
             && (subject_waits || !finding.may_be_idle())
-            && !(is_suspected_proxy && matches!(finding.statement.kind, Kind::SiteDown | Kind::Shifted))
+            && !(is_suspected_proxy && matches!(finding.statement.kind, Kind::SiteDown | Kind::TrafficAnomaly))
     };
     // A server that is halted or down has no healthy edges, even if nobody has called it for a while.
     let is_down = |it: &Finding| {
@@ -133,11 +133,13 @@ fn harmed_servers<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
     let findings = servers.flat_map(|server| &case.graph.node(server).findings).filter(explains);
     let is_earlier = |finding: &Finding| !is_within(finding.since, case.since, [TOGETHER_MS; 2]);
     let best = findings.min_by_key(|finding| (is_earlier(finding), finding.statement.weight, !finding.is_critical()));
-    Vec::from_iter(best.map(|it| Reason::Harm.blames(&it.subject, if is_earlier(it) { EARLIER_HARM } else { HARM })))
+    Vec::from_iter(
+        best.map(|it| Reason::Impact.blames(&it.subject, if is_earlier(it) { EARLIER_IMPACT } else { IMPACT })),
+    )
 }
 
 /// One outage can follow another before the requests of the subject have recovered. Only a change of its own beats a server that fails it now.
-fn later_harm<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
+fn later_impact<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
     let mut findings = case
         .node
         .servers
@@ -149,14 +151,15 @@ fn later_harm<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
             && it.client.as_ref() == Some(case.subject)
             && it.since.0 > case.since.0.saturating_add(TOGETHER_MS)
     });
-    Vec::from_iter(later.map(|finding| Reason::Harm.blames(&finding.subject, CHANGE)))
+    Vec::from_iter(later.map(|finding| Reason::Impact.blames(&finding.subject, CHANGE)))
 }
 
-/// The subject has changed just before its harm began, or a server behind opaque edges, or a client whose calls are harmed.
+/// The subject has changed just before its impact began, or a server behind opaque edges, or a client whose calls are affected.
 fn changes<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
     // A client cannot close the port of a server, or crash it by any likely change.
     let may_be_client = !case.best.is_fault() && case.best.edge().is_none_or(|edge| edge.failure != Failure::Refused);
-    let clients = case.graph.clients_of(case.subject, |edge| (edge.is_harmed || edge.is_host_harmed) && may_be_client);
+    let clients =
+        case.graph.clients_of(case.subject, |edge| (edge.is_affected || edge.is_host_affected) && may_be_client);
     let mut seen = BTreeSet::new();
     let others =
         case.servers.iter().chain(&clients).filter(|other| seen.insert(other.name)).map(|other| (other.name, ONE_STEP));
@@ -165,11 +168,11 @@ fn changes<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
         case.best.statement.kind.is(Tag::LostPackets) && services::cut_off_node(case.graph.facts, case.best).is_some();
     let with_change = |(subject, factor): (&Subject, f64)| {
         let node = case.graph.node(subject);
-        let harm = node.since().filter(|since| is_within(*since, case.since, [TOGETHER_MS; 2]));
+        let impact = node.since().filter(|since| is_within(*since, case.since, [TOGETHER_MS; 2]));
         let is_its_own = |it: &Finding| {
             if it.is_from_client() { it.client.as_ref() == Some(subject) } else { it.subject == *subject }
         };
-        let findings = case.node.findings.iter().chain(node.findings.iter().filter(|_| harm.is_some()));
+        let findings = case.node.findings.iter().chain(node.findings.iter().filter(|_| impact.is_some()));
         let has_never_worked = findings.filter(|it| it.is_from_start()).any(is_its_own);
         let starts = || case.graph.facts.replicas(subject.name()).iter().filter_map(|replica| replica.started_at());
         let is_newest_rollout =
@@ -186,9 +189,9 @@ fn changes<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
             {
                 None
             }
-            _ if harm.iter().chain([&case.since]).any(|harm| is_just_before(change.at, *harm)) => Some(CHANGE),
+            _ if impact.iter().chain([&case.since]).any(|impact| is_just_before(change.at, *impact)) => Some(CHANGE),
             _ if !is_within(change.at, case.since, [EFFECT_LATER_MS, 0]) => None,
-            // A slow start, a time without visitors, or a later reload can lie between the change and the harm.
+            // A slow start, a time without visitors, or a later reload can lie between the change and the impact.
             _ if has_never_worked => Some(CHANGE),
             _ if is_newest_rollout(change) && starts().any(|at| is_just_before(at, case.since)) => Some(CHANGE),
             action => (action == ChangeAction::Edited).then_some(2.0 * OWN_EVIDENCE),
@@ -211,25 +214,25 @@ fn changes<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
 fn only_failing_client<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
     let findings = || case.node.findings.iter().filter(|finding| finding.statement.weight < Weight::Harmless);
     let edge_of = |client| &case.graph.node(client).servers[case.subject];
-    let harmed = BTreeSet::from_iter(findings().flat_map(|it| &it.client).filter(|client| *client != case.subject));
+    let affected = BTreeSet::from_iter(findings().flat_map(|it| &it.client).filter(|client| *client != case.subject));
     // A finding without a client is about the server as a whole. So are errors such as "out of memory".
     let is_general = |finding: &Finding| {
         let is_of_server = finding.is_fault() || finding.error_class() == Some(Kind::TooManyConnections);
         finding.edge().is_none()
             && finding.requests().is_none_or(|it| is_of_server || it.client.is_empty() || it.has_good_replica)
     };
-    let ports: BTreeSet<u16> = harmed.iter().flat_map(|client| &edge_of(client).ports).copied().collect();
+    let ports: BTreeSet<u16> = affected.iter().flat_map(|client| &edge_of(client).ports).copied().collect();
     let is_same_port = |port: &u16| ports.is_empty() || ports.contains(port);
     let has_errors = case.best.requests().is_some() && !case.best.makes_wait();
     let is_proof = |steady: &Dependency| {
-        let would_show_harm =
+        let would_show_impact =
             steady.visibility == Visibility::Errors || (steady.visibility == Visibility::Responses && !has_errors);
-        would_show_harm && is_same_port(&steady.port) && steady.server.host == case.best.endpoint.host
+        would_show_impact && is_same_port(&steady.port) && steady.server.host == case.best.endpoint.host
     };
     // The members of a cluster only exchange their state.
     let succeeds = |client: &&'g Subject| {
         let edge = edge_of(client);
-        !edge.is_harmed && edge.steady.iter().any(is_proof) && !case.graph.run_same_program(client, case.subject)
+        !edge.is_affected && edge.steady.iter().any(is_proof) && !case.graph.run_same_program(client, case.subject)
     };
     let witnesses = Vec::from_iter(case.node.clients.iter().filter(succeeds));
     if findings().any(is_general) || (witnesses.is_empty() && !case.node.ports_serving_outside.iter().any(is_same_port))
@@ -237,13 +240,13 @@ fn only_failing_client<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
         return Vec::new();
     }
     let route_of = |client: &&Subject| route(case, case.graph.node(client).endpoint.as_ref()?);
-    let common_route = only(BTreeSet::from_iter(harmed.iter().map(route_of))).flatten();
+    let common_route = only(BTreeSet::from_iter(affected.iter().map(route_of))).flatten();
     let bad_route = common_route.filter(|route| !witnesses.iter().filter_map(route_of).any(|good| good == *route));
-    let subject = only(harmed).cloned().or(bad_route);
+    let subject = only(affected).cloned().or(bad_route);
     Vec::from_iter(subject.map(|subject| Reason::Comparison(witnesses).blames(&subject, COMPARISON)))
 }
 
-/// The servers that could harm the requests to the subject without a trace.
+/// The servers that could affect the requests to the subject without a trace.
 fn hidden_behind<'g>(case: &Case<'g>, client: &'g Subject) -> Vec<Reached<'g>> {
     let is_latency = case.best.statement.kind == Kind::Slow && !case.best.has_failures();
     case.graph.servers_of(client, |edge| {

@@ -41,8 +41,8 @@ pub(super) fn findings(facts: &Facts<'_>) -> Vec<Finding> {
             });
         }
         // A fault is often certain before the checks are. Its first notification should name the sites too.
-        let doubtful = all.iter().filter(|it| !it.site.is_given() && it.is(SiteState::Doubtful));
-        let pending = doubtful.filter_map(|it| of_server(facts, *it, it.site));
+        let unconfirmed = all.iter().filter(|it| !it.site.is_given() && it.is(SiteState::Pending));
+        let pending = unconfirmed.filter_map(|it| of_server(facts, *it, it.site));
         findings.extend(pending.map(|finding| Finding { severity: None, ..finding }));
     }
     findings.extend(facts.live_hosts().flat_map(|host| of_proxies(facts, host)));
@@ -84,7 +84,7 @@ fn of_given(facts: &Facts<'_>, down: Checked<'_>, found: Option<Checked<'_>>) ->
         return of_server(facts, down, &Site { workload: None, proxy: None, ..down.site.clone() });
     }
     let known = match found {
-        Some(found) if found.is(SiteState::Doubtful) => return None,
+        Some(found) if found.is(SiteState::Pending) => return None,
         Some(found) if !found.is(SiteState::Up) && !found.is(SiteState::Unknown) => found.site,
         _ => down.site,
     };

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use diagnosis::{Judge, LogFindings, Moment};
+use diagnosis::{Detector, LogFindings, Moment};
 use proptest::prelude::*;
 use proptest::sample::select;
 use topology::demo::Demo;
@@ -67,12 +67,12 @@ fn shown(search: &str, kinds: &[ViewKind], cluster: &Cluster, now: Timestamp) ->
 fn firing(rule: &AlertRule, cluster: &Cluster, now: Timestamp) -> BTreeSet<Subject> {
     let mut subjects = BTreeSet::new();
     for (peer, _) in cluster.hosts().filter(|(_, host)| host.life.is_live()) {
-        let mut judge = Judge::new(peer.clone(), Timing::REAL);
-        judge.set_alerts(vec![rule.clone()]);
+        let mut detector = Detector::new(peer.clone(), Timing::REAL);
+        detector.set_alerts(vec![rule.clone()]);
         for uptime in [Duration::ZERO, Duration::from_secs(60)] {
-            judge.round(Moment { uptime, at: now }, cluster, &[], &LogFindings::default());
+            detector.round(Moment { uptime, at: now }, cluster, &[], &LogFindings::default());
         }
-        let alerts = judge.symptoms().iter().filter(|symptom| matches!(symptom.kind, SymptomKind::Alert { .. }));
+        let alerts = detector.symptoms().iter().filter(|symptom| matches!(symptom.kind, SymptomKind::Alert { .. }));
         subjects.extend(alerts.map(|alert| (peer.clone(), alert.subject.name.clone())));
     }
     subjects

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use diagnosis::{Judge, Severity};
+use diagnosis::{Detector, Severity};
 use logs::Line;
 use topology::model::fact::{Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Fact};
 use topology::model::signal::Signal;
@@ -90,8 +90,8 @@ fn it_is_a_warning_if_it_is_older_than_the_installation() {
     for fault in FAULTS {
         let mut shop = Shop::new();
         shop.now.uptime = Duration::ZERO;
-        shop.log_judges.clear();
-        shop.judges = [(ADMIN.0, Judge::new(peer(ADMIN.0), Timing::REAL))].into();
+        shop.log_detectors.clear();
+        shop.detectors = [(ADMIN.0, Detector::new(peer(ADMIN.0), Timing::REAL))].into();
         shop.suffer(ADMIN.container(), fault, 200);
         shop.restart_peers();
         shop.suffer(ADMIN.container(), fault, 200);
@@ -100,11 +100,11 @@ fn it_is_a_warning_if_it_is_older_than_the_installation() {
 }
 
 #[test]
-fn only_the_judge_has_the_output_of_the_health_check() {
+fn only_the_detector_has_the_output_of_the_health_check() {
     let mut shop = Shop::new();
     shop.log_of(ADMIN).health_check = vec![Line { text: "sh: 1: zebra: not found".to_owned(), ..Line::default() }];
     shop.suffer(ADMIN.container(), Fault::Unhealthy, 20);
     assert_eq!(shop.problem().summary, "shop/admin fails its health check: file not found");
     assert_eq!(shop.quotes(), ["health check: sh: 1: zebra: not found"]);
-    assert!(!format!("{:?}", Vec::from_iter(shop.judges[ADMIN.0].facts())).contains("zebra"));
+    assert!(!format!("{:?}", Vec::from_iter(shop.detectors[ADMIN.0].facts())).contains("zebra"));
 }

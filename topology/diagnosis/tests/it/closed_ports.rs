@@ -78,11 +78,11 @@ fn the_problem_of_a_closed_port_names_its_clients_and_ends_when_the_port_is_open
     stop(&mut shop);
     refuse(&mut shop, CUSTOMER, 2);
     assert_eq!(shop.problem().impact, "Clients outside the cluster cannot reach it");
-    assert_eq!(Vec::from_iter(shop.judges["b"].closed_ports()), [80]);
+    assert_eq!(Vec::from_iter(shop.detectors["b"].closed_ports()), [80]);
 
     shop.change(FRONT, |_| {});
     shop.pass(24);
-    assert_eq!((shop.lines().len(), shop.judges["b"].closed_ports().len()), (0, 0));
+    assert_eq!((shop.lines().len(), shop.detectors["b"].closed_ports().len()), (0, 0));
 }
 
 #[test]

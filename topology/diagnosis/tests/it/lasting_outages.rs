@@ -7,7 +7,7 @@ use topology::{ContainerId, FactKey};
 
 use crate::shop::{API, API_AT, DB, DB_AT, Incident, Service, Shop, WEB, WORKER, fast};
 
-/// Longer than any judge remembers a signal.
+/// Longer than any detector remembers a signal.
 const HOURS: u64 = 2 * 3600;
 
 /// A reboot takes this many seconds.

@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "helpers of tests")]
 
 mod alerts;
+mod anomalies;
 mod broken_workloads;
 mod causes;
 mod closed_ports;
@@ -10,7 +11,6 @@ mod outages;
 mod quiet_servers;
 mod reports;
 mod requests;
-mod shifts;
 mod shop;
 mod sites;
 mod tracker;

@@ -21,7 +21,7 @@ fn a_killed_database_is_one_problem_until_it_works_again() {
     assert_eq!(problem.summary, "shop/db was killed: out of memory (limit 48 MB)");
     assert_eq!(problem.impact, "shop/api and shop/worker cannot reach it");
 
-    let version = |shop: &mut Shop| Vec::from_iter(shop.judges["a"].facts());
+    let version = |shop: &mut Shop| Vec::from_iter(shop.detectors["a"].facts());
     let before = version(&mut shop);
     shop.pass(600);
     assert_eq!(version(&mut shop), before, "a lasting outage causes traffic in the mesh");
@@ -120,7 +120,7 @@ fn each_cause_is_one_problem_with_the_right_subject() {
         shop.use_up(API, Limit::OpenFiles, 100);
     });
     check(&["Critical b host-lost [api]"], |shop| {
-        shop.judges.remove("b");
+        shop.detectors.remove("b");
         shop.fail(API, [PAYMENT_AT; 2], Failure::Unreachable);
         shop.writer.forget(&peer("b"));
     });

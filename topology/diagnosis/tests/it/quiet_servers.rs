@@ -72,7 +72,7 @@ fn a_server_that_often_fails_needs_more_failed_visits() {
 }
 
 #[test]
-fn a_new_edge_is_judged_by_the_past_of_its_client() {
+fn a_new_edge_is_evaluated_by_the_past_of_its_client() {
     for (earlier, is_problem) in [(fast(4, 0), true), (fast(4, 4), false), (fast(0, 0), false)] {
         let mut shop = Shop::new();
         shop.call(API, DB_AT, Http, earlier);

@@ -12,15 +12,15 @@ use crate::shop::{API, DB_AT, Shop, WORKER, fast};
 
 impl Shop {
     fn report(&self, name: &str) -> WorkloadReport {
-        self.judges["a"].reports().iter().find(|report| report.subject.name == name).unwrap().clone()
+        self.detectors["a"].reports().iter().find(|report| report.subject.name == name).unwrap().clone()
     }
 
     /// Passes time, and returns how often the reports have changed.
     fn count_updates(&mut self, seconds: u64) -> usize {
         let has_changed = |_: &u64| {
-            let before = self.judges["a"].reports().to_vec();
+            let before = self.detectors["a"].reports().to_vec();
             self.pass(2);
-            before != self.judges["a"].reports()
+            before != self.detectors["a"].reports()
         };
         (0..seconds / 2).filter(has_changed).count()
     }
@@ -42,7 +42,7 @@ fn a_dependency_outlasts_its_edge_for_an_hour() {
     shop.pass(3500);
     assert_eq!(state(&shop), [(Visibility::Errors, Traffic::Ended(ended_at))]);
     shop.pass(200);
-    assert!(shop.judges["a"].reports().iter().all(|report| report.subject.name != "shop/worker"));
+    assert!(shop.detectors["a"].reports().iter().all(|report| report.subject.name != "shop/worker"));
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use diagnosis::{Judge, LogJudge, LogReading, Moment, Problem, Severity, diagnose};
+use diagnosis::{Detector, LogDetector, LogReading, Moment, Problem, Severity, diagnose};
 use logs::Line;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
@@ -86,18 +86,18 @@ impl Service {
 
 pub(crate) struct Shop {
     pub(crate) writer: ClusterWriter,
-    pub(crate) judges: BTreeMap<&'static str, Judge>,
-    pub(crate) log_judges: BTreeMap<&'static str, LogJudge>,
+    pub(crate) detectors: BTreeMap<&'static str, Detector>,
+    pub(crate) log_detectors: BTreeMap<&'static str, LogDetector>,
     pub(crate) now: Moment,
     /// The signals that each round repeats, with their hosts.
     pub(crate) signals: Vec<(&'static str, Signal)>,
-    /// The responses to the log requests of the judges, and the number of those about a problem.
+    /// The responses to the log requests of the detectors, and the number of those about a problem.
     pub(crate) logs: Vec<LogReading>,
     pub(crate) log_readings: usize,
     /// The serial number of a flow is its position, from 1.
     flows: Vec<FlowKey>,
     pub(crate) was_critical: bool,
-    /// With a hosted service: the facts of each host, which are all that its judge knows.
+    /// With a hosted service: the facts of each host, which are all that its detector knows.
     own_facts: Option<BTreeMap<String, ClusterWriter>>,
 }
 
@@ -112,13 +112,13 @@ impl Shop {
     }
 
     fn start(own_facts: Option<BTreeMap<String, ClusterWriter>>) -> Self {
-        let judges = ["a", "b", "c"].map(|host| (host, Judge::new(peer(host), Timing::REAL))).into();
+        let detectors = ["a", "b", "c"].map(|host| (host, Detector::new(peer(host), Timing::REAL))).into();
         let now = Moment { uptime: Duration::ZERO, at: START };
         let writer = ClusterWriter::default();
         let mut shop = Self {
             writer,
-            judges,
-            log_judges: BTreeMap::new(),
+            detectors,
+            log_detectors: BTreeMap::new(),
             now,
             signals: Vec::new(),
             logs: Vec::new(),
@@ -225,23 +225,23 @@ impl Shop {
         self.log_of(service).lines.push(line);
     }
 
-    /// The headlines of the messages that the judges quote.
+    /// The headlines of the messages that the detectors quote.
     pub(crate) fn quotes(&self) -> Vec<&str> {
-        let messages = self.log_judges.values().flat_map(LogJudge::quotes).flat_map(|quote| &quote.messages);
+        let messages = self.log_detectors.values().flat_map(LogDetector::quotes).flat_map(|quote| &quote.messages);
         messages.map(|message| message.headline.as_str()).collect()
     }
 
     pub(crate) fn lose_host(&mut self, host: &str) {
-        self.judges.remove(host);
+        self.detectors.remove(host);
         self.writer.set_life(&peer(host), HostLiveness::Gone { since: self.now.at });
     }
 
     pub(crate) fn pass(&mut self, seconds: u64) {
-        for _ in 0..seconds / Judge::INTERVAL.as_secs() {
-            self.now.uptime += Judge::INTERVAL;
-            self.now.at.0 += 1000 * Judge::INTERVAL.as_secs();
+        for _ in 0..seconds / Detector::INTERVAL.as_secs() {
+            self.now.uptime += Detector::INTERVAL;
+            self.now.at.0 += 1000 * Detector::INTERVAL.as_secs();
             let cluster = self.writer.cluster();
-            for (host, judge) in &mut self.judges {
+            for (host, detector) in &mut self.detectors {
                 let graph = cluster.host(&peer(host)).map(|host| &host.graph).into_iter();
                 let old = graph.flat_map(|graph| {
                     graph
@@ -253,16 +253,17 @@ impl Shop {
                 let signals: Vec<Signal> =
                     self.signals.iter().filter(|(at, _)| at == host).map(|(_, signal)| signal.clone()).collect();
                 let own = self.own_facts.as_mut().and_then(|all| all.get_mut(*host)).map(ClusterWriter::cluster);
-                let log_judge = self.log_judges.entry(host).or_default();
-                let is_wanted = |log: &&LogReading| log_judge.requests().iter().any(|it| it.container == log.container);
+                let log_detector = self.log_detectors.entry(host).or_default();
+                let is_wanted =
+                    |log: &&LogReading| log_detector.requests().iter().any(|it| it.container == log.container);
                 let logs: Vec<LogReading> = self.logs.iter().filter(is_wanted).cloned().collect();
-                self.log_readings += log_judge.requests().iter().filter(|it| it.beginning.is_some()).count();
+                self.log_readings += log_detector.requests().iter().filter(|it| it.beginning.is_some()).count();
                 let seen = own.as_ref().unwrap_or(&cluster);
-                let interest = judge.round(self.now, seen, &signals, &log_judge.take(self.now, &logs));
+                let interest = detector.round(self.now, seen, &signals, &log_detector.take(self.now, &logs));
                 if let Some(entry) = seen.host(&peer(host)) {
-                    log_judge.plan(self.now, &Timing::REAL, &entry.graph, &interest);
+                    log_detector.plan(self.now, &Timing::REAL, &entry.graph, &interest);
                 }
-                let new = judge.facts();
+                let new = detector.facts();
                 self.writer.apply(&peer(host), old.map(FactChange::Remove).chain(new.map(FactChange::put)));
             }
             self.was_critical |= self.problems().iter().any(|problem| problem.severity == Severity::Critical);
@@ -347,7 +348,7 @@ impl Shop {
         }
     }
 
-    /// Each judge is replaced by one that knows what the old one has saved.
+    /// Each detector is replaced by one that knows what the old one has saved.
     pub(crate) fn restart_peers(&mut self) {
         self.restart_peers_after(0);
     }
@@ -356,8 +357,8 @@ impl Shop {
     pub(crate) fn restart_peers_after(&mut self, seconds: u64) {
         let stopped_at = self.now.at;
         self.now = Moment { uptime: Duration::ZERO, at: Timestamp(stopped_at.0 + 1000 * seconds) };
-        self.judges.values_mut().for_each(|judge| *judge = judge.restarted(stopped_at..self.now.at));
-        self.log_judges.values_mut().for_each(|judge| *judge = judge.restarted());
+        self.detectors.values_mut().for_each(|detector| *detector = detector.restarted(stopped_at..self.now.at));
+        self.log_detectors.values_mut().for_each(|detector| *detector = detector.restarted());
     }
 }
 

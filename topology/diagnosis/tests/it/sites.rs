@@ -30,7 +30,7 @@ impl Shop {
 
     pub(crate) fn with_alert(rule: &str) -> Self {
         let mut shop = Self::new();
-        shop.judges.get_mut("a").unwrap().set_alerts(vec![rule.parse().unwrap()]);
+        shop.detectors.get_mut("a").unwrap().set_alerts(vec![rule.parse().unwrap()]);
         shop
     }
 
@@ -137,14 +137,14 @@ fn an_alert_needs_its_whole_duration_and_outlasts_short_gaps_and_a_restart() {
         shop.pass(seconds);
         assert_eq!(shop.problems().len(), want, "at {:?}", shop.now.uptime);
     }
-    let restarted = shop.judges.get_mut("a").unwrap().restarted(shop.now.at..shop.now.at);
-    shop.log_judges.clear();
-    shop.judges = [("a", restarted)].into();
+    let restarted = shop.detectors.get_mut("a").unwrap().restarted(shop.now.at..shop.now.at);
+    shop.log_detectors.clear();
+    shop.detectors = [("a", restarted)].into();
     shop.now.uptime = std::time::Duration::ZERO;
     shop.pass(90);
     assert_eq!(shop.problem().summary, "CPU usage on a is 90% (alert: above 80% for 2 min)");
 
-    shop.judges.get_mut("a").unwrap().set_alerts(Vec::new());
+    shop.detectors.get_mut("a").unwrap().set_alerts(Vec::new());
     shop.pass(2);
     assert_eq!(shop.problems(), []);
 }

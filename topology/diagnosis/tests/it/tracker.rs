@@ -50,7 +50,7 @@ fn db() -> Problem {
 }
 
 fn api() -> Problem {
-    problem("api", Basis::DeepestHarm, &["web"])
+    problem("api", Basis::DeepestImpact, &["web"])
 }
 
 #[test]
@@ -93,9 +93,9 @@ fn a_guess_during_the_recovery_does_not_replace_a_fault() {
 }
 
 #[test]
-fn harm_in_another_server_during_the_recovery_is_a_new_outage() {
-    let step = PathStep { endpoint: SymptomEndpoint::default(), harm: "hangs".to_owned() };
-    let cache = Problem { steps: vec![step], ..problem("cache", Basis::DeepestHarm, &["api"]) };
+fn impact_in_another_server_during_the_recovery_is_a_new_outage() {
+    let step = PathStep { endpoint: SymptomEndpoint::default(), impact: "hangs".to_owned() };
+    let cache = Problem { steps: vec![step], ..problem("cache", Basis::DeepestImpact, &["api"]) };
     let mut peer = Peer::default();
     assert_eq!([peer.run(60, &[db()]), peer.run(20, &[cache])], ["db", "cache"]);
 }
@@ -121,7 +121,7 @@ fn effects_that_stay_or_begin_later_are_outages_of_their_own() {
 
 #[test]
 fn a_former_effect_splits_off_at_once_only_with_a_fault_of_its_own() {
-    for (basis, want) in [(Basis::Fault, "api db"), (Basis::DeepestHarm, "db, api db")] {
+    for (basis, want) in [(Basis::Fault, "api db"), (Basis::DeepestImpact, "db, api db")] {
         let mut peer = Peer::default();
         peer.run(60, &[db()]);
         assert_eq!(peer.run(30, &[problem("db", Basis::Fault, &[]), problem("api", basis, &[])]), want);
@@ -131,7 +131,7 @@ fn a_former_effect_splits_off_at_once_only_with_a_fault_of_its_own() {
 #[test]
 fn a_better_diagnosis_continues_the_outages_that_it_explains() {
     let mut peer = Peer::default();
-    peer.run(60, &[problem("api", Basis::DeepestHarm, &[]), problem("web", Basis::DeepestHarm, &[])]);
+    peer.run(60, &[problem("api", Basis::DeepestImpact, &[]), problem("web", Basis::DeepestImpact, &[])]);
     assert_eq!(peer.run(60, &[db()]), "db");
     assert_eq!(peer.in_hindsight(), "db");
 
@@ -226,7 +226,7 @@ fn a_stop_during_the_repair_does_not_replace_the_diagnosis() {
 
 #[test]
 fn a_guess_gives_way_to_an_equally_good_diagnosis_and_is_never_called_over() {
-    for (basis, want) in [(Basis::OpaqueEdge, "api"), (Basis::DeepestHarm, "db")] {
+    for (basis, want) in [(Basis::OpaqueEdge, "api"), (Basis::DeepestImpact, "db")] {
         let mut peer = Peer::default();
         peer.run(10, &[Problem { suspects: vec!["db".to_owned()], basis: Basis::OpaqueEdge, ..db() }]);
         assert_eq!(peer.run(10, &[Problem { basis, ..api() }]), want);

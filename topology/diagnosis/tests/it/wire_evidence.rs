@@ -175,11 +175,11 @@ fn a_stall_or_a_noisy_neighbour_explains_slow_requests_but_is_no_problem_alone()
         ),
     ];
     for (signal, want) in cases {
-        for is_harmed in [true, false] {
+        for is_affected in [true, false] {
             let mut shop = busy_shop(Mysql);
             shop.signals.push(("a", signal.clone()));
-            shop.call(WEB, API_AT, Http, after(20, if is_harmed { 2000 } else { 2 }));
-            assert_eq!(outcome(&mut shop), Vec::from_iter(is_harmed.then(|| format!("Critical: {want}"))));
+            shop.call(WEB, API_AT, Http, after(20, if is_affected { 2000 } else { 2 }));
+            assert_eq!(outcome(&mut shop), Vec::from_iter(is_affected.then(|| format!("Critical: {want}"))));
         }
     }
 }

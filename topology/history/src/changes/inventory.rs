@@ -37,7 +37,7 @@ const BASELINE_DURATION: Duration = Duration::from_secs(10);
 /// Time between two comparisons while the facts are the same, and a timeout runs.
 const TIMEOUT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The judge reports a change within this time, even a reboot.
+/// The detector reports a change within this time, even a reboot.
 const REPORTED_WITHIN: Duration = Duration::from_hours(1);
 
 /// The first start with this file.
@@ -60,7 +60,7 @@ pub(super) struct Inventory {
     detector: ChangeDetector,
     /// The copy of its containers in the file.
     containers: StoredMap<ContainerId, KnownContainer>,
-    /// The changes in the reports of the judge that are in the list, by their subject and their time.
+    /// The changes in the reports of the detector that are in the list, by their subject and their time.
     reported: StoredMap<(String, Timestamp), ()>,
     ports: KnownPorts,
     connections: KnownConnections,
@@ -138,7 +138,7 @@ impl Inventory {
         ]
     }
 
-    /// Adds the changes that only the judge sees, because they come from signals.
+    /// Adds the changes that only the detector sees, because they come from signals.
     fn add_reported(&mut self, Comparison { graph, now, first_start, .. }: Comparison<'_>, mut log: TimedLog<'_>) {
         let is_recent = |at: Timestamp| at >= first_start && at.seconds_until(now.at) < REPORTED_WITHIN.as_secs();
         self.reported.retain(|(_, at)| is_recent(*at));

@@ -303,7 +303,7 @@ const REQUEST_COLUMN: usize = 8;
 
 /// A row keeps the figures that people see, but no totals. It has only zeros if the flow has no requests.
 fn request_row(sample: &RequestSample) -> [u64; 6] {
-    let figures = sample.figures();
+    let figures = sample.metrics();
     let rates = sample.rates();
     let protocol = sample.protocol as u64 + 1;
     let [p50, p99] =
@@ -395,7 +395,7 @@ mod tests {
         let [(2, stored)] = &requests[..] else { panic!("{requests:?}") };
         let mut sum = stored.clone();
         (1..10).for_each(|_| sum.add(stored));
-        let found = sum.figures();
+        let found = sum.metrics();
         assert_eq!(
             (found.protocol, found.rate, found.error_percent),
             (RequestProtocol::Redis, Some(40_000.0), Some(1.0))

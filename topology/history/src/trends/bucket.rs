@@ -12,11 +12,11 @@ const LINES_MAX: usize = 10_000;
 pub(super) struct Bucket {
     readings: u64,
     /// By subject, metric and object.
-    lines: BTreeMap<(TrendSubject, String, String), Figures>,
+    lines: BTreeMap<(TrendSubject, String, String), Aggregate>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Figures {
+struct Aggregate {
     readings: u64,
     sum: f32,
     peak: f32,
@@ -35,15 +35,15 @@ impl Bucket {
 
     /// Sets a value of that reading.
     pub(super) fn set(&mut self, subject: TrendSubject, metric: &str, object: &str, value: f64) {
-        let figures = Figures { readings: 1, sum: value as f32, peak: value as f32 };
-        self.lines.insert((subject, metric.to_owned(), object.to_owned()), figures);
+        let aggregate = Aggregate { readings: 1, sum: value as f32, peak: value as f32 };
+        self.lines.insert((subject, metric.to_owned(), object.to_owned()), aggregate);
     }
 
     pub(super) fn merge(&mut self, other: &Self) {
         self.readings += other.readings;
         for (key, more) in &other.lines {
             if let Some(own) = self.lines.get_mut(key) {
-                *own = Figures {
+                *own = Aggregate {
                     readings: own.readings + more.readings,
                     sum: own.sum + more.sum,
                     peak: own.peak.max(more.peak),
@@ -57,20 +57,20 @@ impl Bucket {
     /// The metric, the object, the mean and the peak of each line of a subject.
     pub(super) fn into_points(self, wanted: TrendSubject) -> impl Iterator<Item = (String, String, [f32; 2])> {
         let lines = self.lines.into_iter().filter(move |((subject, ..), _)| *subject == wanted);
-        lines.map(move |((_, metric, object), figures)| {
-            let readings = if is_usage(&metric) { self.readings } else { figures.readings };
-            (metric, object, [figures.sum / readings.max(1) as f32, figures.peak])
+        lines.map(move |((_, metric, object), aggregate)| {
+            let readings = if is_usage(&metric) { self.readings } else { aggregate.readings };
+            (metric, object, [aggregate.sum / readings.max(1) as f32, aggregate.peak])
         })
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         put_number(&mut bytes, self.readings);
-        for ((subject, metric, object), figures) in &self.lines {
+        for ((subject, metric, object), aggregate) in &self.lines {
             put_number(&mut bytes, subject.0);
             put_bytes(&mut bytes, metric.as_bytes());
             put_bytes(&mut bytes, object.as_bytes());
-            for number in [figures.readings, figures.sum.to_bits().into(), figures.peak.to_bits().into()] {
+            for number in [aggregate.readings, aggregate.sum.to_bits().into(), aggregate.peak.to_bits().into()] {
                 put_number(&mut bytes, number);
             }
         }
@@ -88,7 +88,7 @@ impl Bucket {
             let [sum, peak] = [reader.number()?, reader.number()?].map(|bits| f32::from_bits(bits as u32));
             if only.is_none_or(|only| only == subject) {
                 let [metric, object] = names.map(|name| String::from_utf8_lossy(name).into_owned());
-                bucket.lines.insert((subject, metric, object), Figures { readings, sum, peak });
+                bucket.lines.insert((subject, metric, object), Aggregate { readings, sum, peak });
             }
         }
         Some(bucket)

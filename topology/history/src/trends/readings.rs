@@ -123,7 +123,7 @@ fn add_site(reading: &mut Bucket, site: &Site, response_micros: Option<u64>) {
     let percent = match site.state {
         SiteState::Up => 100.0,
         SiteState::Down => 0.0,
-        SiteState::Doubtful | SiteState::Paused | SiteState::Unknown => return,
+        SiteState::Pending | SiteState::Paused | SiteState::Unknown => return,
     };
     reading.set(subject, "site_up_percent", "", percent);
     if let Some(micros) = response_micros {

@@ -28,7 +28,7 @@ use crate::model::fact::{Direction, Evidence, Flow, ProbeStatus, Protocol};
 use crate::model::graph::ReplicaNames;
 use crate::model::id::{HostId, Timestamp};
 use crate::model::liveness::{HostLiveness, StaleSince};
-use crate::model::metrics::{Counters, KnownCounters, RequestFigures, RequestRates, RequestSample};
+use crate::model::metrics::{Counters, KnownCounters, RequestMetrics, RequestRates, RequestSample};
 use crate::model::rfc3339;
 pub(super) use relation_parts::{RelationPart, RelationParts};
 use shared_flows::{BothEndsMetrics, SharedFlowGroups};
@@ -142,7 +142,7 @@ pub(super) struct HostFlow<'a> {
 
 impl HostFlow<'_> {
     /// Current metrics of the flow, from the client's side.
-    fn figures(&self) -> ConnectionMetrics {
+    fn totals(&self) -> ConnectionMetrics {
         let reported = ConnectionMetrics::of_flow(self.entry, self.flow);
         match self.flow.key.direction {
             Direction::Outgoing => reported,
@@ -249,7 +249,7 @@ fn flow_refs(relation: &Relation) -> impl Iterator<Item = &FlowRef> {
 #[derive(Default)]
 pub(super) struct TrafficAggregate {
     /// Sum over the relations that share no flow with another relation.
-    figures: ConnectionMetrics,
+    totals: ConnectionMetrics,
     /// Relations that share flows with other relations.
     pools: SharedFlowGroups,
     /// For each flow that belongs to several relations, the number of these relations that were added so far.
@@ -297,7 +297,7 @@ impl TrafficAggregate {
             }
         }
         if shared.is_empty() {
-            self.figures = self.figures.plus(sides.joined());
+            self.totals = self.totals.plus(sides.joined());
         } else {
             self.pools.take(sides, &shared);
         }
@@ -314,8 +314,8 @@ impl TrafficAggregate {
         }
     }
 
-    pub(super) fn requests(&self) -> Option<RequestFigures> {
-        self.request_sample().map(RequestSample::figures)
+    pub(super) fn requests(&self) -> Option<RequestMetrics> {
+        self.request_sample().map(RequestSample::metrics)
     }
 
     fn request_sample(&self) -> Option<&RequestSample> {
@@ -335,8 +335,8 @@ impl TrafficAggregate {
         *met == account.relations
     }
 
-    pub(super) fn figures(&self) -> ConnectionMetrics {
-        self.figures.plus(self.pools.figures())
+    pub(super) fn totals(&self) -> ConnectionMetrics {
+        self.totals.plus(self.pools.totals())
     }
 
     pub(super) fn is_confirmed(&self) -> bool {
@@ -353,7 +353,7 @@ impl TrafficAggregate {
 
     pub(super) fn traffic(&self) -> ConnectionTraffic {
         ConnectionTraffic {
-            figures: self.figures(),
+            totals: self.totals(),
             requests: self.requests(),
             confirmed: self.is_confirmed,
             fading: self.is_fading(),
@@ -369,12 +369,12 @@ impl TrafficAggregate {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ConnectionTraffic {
-    /// The metrics.
+    /// The sums of all connections.
     #[serde(flatten)]
-    pub figures: ConnectionMetrics,
+    pub totals: ConnectionMetrics,
     /// Absent if no host has seen a request.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub requests: Option<RequestFigures>,
+    pub requests: Option<RequestMetrics>,
     /// Whether both ends report the connections. If there are several relations, it is enough that both ends report one of
     /// them.
     pub confirmed: bool,

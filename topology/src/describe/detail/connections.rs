@@ -100,7 +100,7 @@ pub(super) fn of(
     let aggregating_hosts = &inbound.aggregating_hosts | &outbound.aggregating_hosts;
     let tables = [
         inbound.table("incoming-connections", "Inbound", id, drawn, ConnectionMetrics::mirrored),
-        outbound.table("outgoing-connections", "Outbound", id, drawn, |figures| figures),
+        outbound.table("outgoing-connections", "Outbound", id, drawn, |totals| totals),
     ];
     (tables.into_iter().filter(|table| !table.connections.is_empty()).collect(), aggregating_hosts)
 }
@@ -142,7 +142,7 @@ impl Rows {
         let mut rows: Vec<(ConnectionRowKey, Row)> = self.rows.into_iter().collect();
         let more = rows.len().saturating_sub(ROWS_MAX);
         if more > 0 {
-            rows.sort_by_cached_key(|(_, row)| Reverse(row.tally.figures().weight()));
+            rows.sort_by_cached_key(|(_, row)| Reverse(row.tally.totals().weight()));
             rows.truncate(ROWS_MAX);
         }
         let with_protocol = rows.iter().any(|((_, _, protocol, _), _)| *protocol != Protocol::Tcp);
@@ -170,20 +170,20 @@ fn cells(
     let (_, port, protocol, address) = key;
     let address = address.filter(|address| !aggregates::is_aggregate(*address) && *protocol != Protocol::Unix);
     let traffic = row.tally.traffic();
-    let figures = turned(traffic.figures);
+    let totals = turned(traffic.totals);
     let ends = if traffic.confirmed { "both ends" } else { "one end" };
     let numbers = [
         ("port", Some(port.to_string())),
-        ("count", figures.recent.map(|recent| recent.to_string())),
-        ("open", figures.open.map(|open| open.to_string())),
+        ("count", totals.recent.map(|recent| recent.to_string())),
+        ("open", totals.open.map(|open| open.to_string())),
         ("protocol", with_protocol.then(|| protocol.as_str().to_owned())),
         ("server_port", (row.server_port != *port).then(|| row.server_port.to_string())),
-        ("opened", figures.opened.map(|opened| opened.to_string())),
-        ("sent", figures.sent.map(|bytes| bytes.to_string())),
-        ("received", figures.received.map(|bytes| bytes.to_string())),
-        ("rtt", figures.rtt_micros.map(|micros| (f64::from(micros) / 1000.0).to_string())),
+        ("opened", totals.opened.map(|opened| opened.to_string())),
+        ("sent", totals.sent.map(|bytes| bytes.to_string())),
+        ("received", totals.received.map(|bytes| bytes.to_string())),
+        ("rtt", totals.rtt_micros.map(|micros| (f64::from(micros) / 1000.0).to_string())),
     ];
-    let counters = COUNTERS.zip(figures.counters, |name, count| (name.id, count.map(|count| count.to_string())));
+    let counters = COUNTERS.zip(totals.counters, |name, count| (name.id, count.map(|count| count.to_string())));
     let texts = [
         ("service", row.service.clone()),
         ("socket", row.socket.clone()),

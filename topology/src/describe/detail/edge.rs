@@ -196,7 +196,7 @@ fn links(
     };
     let mut tallied: Vec<(&RelationPart<'_>, TrafficAggregate)> = parts.iter().map(tally).collect();
     if tallied.len() > ROWS_MAX {
-        tallied.sort_by_cached_key(|(_, tally)| Reverse(tally.figures().weight()));
+        tallied.sort_by_cached_key(|(_, tally)| Reverse(tally.totals().weight()));
         tallied.truncate(ROWS_MAX);
     }
     let link = |(part, tally): (&RelationPart<'_>, TrafficAggregate)| {

@@ -8,7 +8,7 @@ use crate::cluster::Cluster;
 use crate::cluster::resolve::Relation;
 use crate::model::fact::Protocol;
 use crate::model::liveness::StaleSince;
-use crate::model::metrics::RequestFigures;
+use crate::model::metrics::RequestMetrics;
 use crate::view::node::NodeId;
 use crate::view::{Projection, View};
 
@@ -46,7 +46,7 @@ pub struct EdgeMetrics {
     pub received: Option<u64>,
     /// Absent if no host has seen a request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub requests: Option<Box<RequestFigures>>,
+    pub requests: Option<Box<RequestMetrics>>,
     /// Whether both ends report the edge.
     pub confirmed: bool,
     /// Whether the edge fades out. This happens if no live host has reported a connection in the last few seconds.
@@ -90,15 +90,15 @@ impl EdgeMetrics {
         ports.dedup();
         ports.truncate(PORTS_MAX);
         ports.shrink_to_fit();
-        let figures = tally.figures();
+        let totals = tally.totals();
         Self {
             source,
             target,
             ports,
             service: None,
-            open: figures.open,
-            sent: figures.sent,
-            received: figures.received,
+            open: totals.open,
+            sent: totals.sent,
+            received: totals.received,
             requests: tally.requests().map(Box::new),
             confirmed: tally.is_confirmed(),
             fading: tally.is_fading(),

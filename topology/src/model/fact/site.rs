@@ -74,7 +74,7 @@ pub enum SiteState {
     /// It responds as usual.
     Up,
     /// Its checks have begun to fail, but a restart would look the same.
-    Doubtful,
+    Pending,
     /// Its checks keep failing.
     Down,
     /// Somebody has stopped or removed its workload, so it is not checked.
@@ -179,7 +179,7 @@ impl Site {
     /// Whether its last checks have failed.
     #[must_use]
     pub fn is_failing(&self) -> bool {
-        matches!(self.state, SiteState::Doubtful | SiteState::Down)
+        matches!(self.state, SiteState::Pending | SiteState::Down)
     }
 
     /// Why it is not checked, and how to change this.

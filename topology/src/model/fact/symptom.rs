@@ -1,4 +1,4 @@
-//! Symptoms: signals that a host has judged as bad. The crate `diagnosis` joins those of all hosts.
+//! Symptoms: signals that a host has evaluated as bad. The crate `diagnosis` joins those of all hosts.
 
 use std::net::SocketAddr;
 
@@ -91,7 +91,7 @@ impl Symptom {
             }
             SymptomKind::Exhausted { object, .. } | SymptomKind::Filling { object, .. } => texts.push(object),
             SymptomKind::Stalled { other, .. }
-            | SymptomKind::Shifted { server: other, .. }
+            | SymptomKind::TrafficAnomaly { server: other, .. }
             | SymptomKind::PacketLoss { to: other, .. }
             | SymptomKind::Starved(other) => {
                 texts.push(&mut other.name);
@@ -140,17 +140,17 @@ pub enum SymptomKind {
         /// The reason.
         stall: Stall,
     },
-    /// The usual traffic from the subject to a server has shifted, right after a change of one of them. The symptom has the time of this
+    /// The usual traffic from the subject to a server has changed, right after a change of one of them. The symptom has the time of this
     /// change. It is a problem only together with [`Self::NewErrors`].
-    Shifted {
+    TrafficAnomaly {
         /// The server.
         server: SymptomEndpoint,
         /// The port on which the subject used to reach it.
         port: u16,
         /// Whether the traffic has ended, has moved, or has only short connections.
-        shift: Shift,
+        anomaly: Anomaly,
     },
-    /// The subject is at one end of [shifted](Self::Shifted) traffic, and keeps logging a new error. Both symptoms have the same time.
+    /// The subject is at one end of [anomalous](Self::TrafficAnomaly) traffic, and keeps logging a new error. Both symptoms have the same time.
     NewErrors,
     /// scope cannot read the responses of the subject, but its log shows that it fails its clients.
     LoggedFailure {
@@ -235,7 +235,7 @@ pub struct FailingEdge {
     pub lost: Vec<String>,
 }
 
-/// The requests of one client to one port. The figures are those from the beginning of the symptom.
+/// The requests of one client to one port. The metrics are those from the beginning of the symptom.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Degradation {
     /// The name of the client. Empty if it is unknown, or outside the cluster.
@@ -245,7 +245,7 @@ pub struct Degradation {
     pub server: Option<SymptomEndpoint>,
     /// The port of the server.
     pub port: u16,
-    /// Whether the change is so large that it harms the client.
+    /// Whether the change is so large that it affects the client.
     #[serde(rename = "is_gross")]
     pub is_severe: bool,
     /// Whether many requests are slow or get no response. Without [`Self::is_severe`], they can be long polls.
@@ -289,7 +289,7 @@ pub enum Worse {
 /// The ways in which the traffic to a server can change after a deployment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Shift {
+pub enum Anomaly {
     /// It has ended, or goes to another server.
     Ended,
     /// It goes to this other port of the server.

@@ -160,7 +160,7 @@ impl FlowMetrics {
 
     /// The values of one flow. `None` if the block does not contain the flow. A value that is missing in a column is 0.
     #[must_use]
-    pub fn figures(&self, serial: u32) -> Option<FlowSample> {
+    pub fn of_flow(&self, serial: u32) -> Option<FlowSample> {
         fn at<V: Copy + Default>(column: &[V], row: usize) -> V {
             column.get(row).copied().unwrap_or_default()
         }

@@ -352,9 +352,9 @@ impl RequestSample {
         }
     }
 
-    /// The figures for people.
+    /// The metrics in the form that people see.
     #[must_use]
-    pub fn figures(&self) -> RequestFigures {
+    pub fn metrics(&self) -> RequestMetrics {
         let Self { protocol, ref recent, rate, totals: [total, failures, client_errors], is_sampled } = *self;
         let is_counted = protocol.is_counted();
         let hundredths = |value: u64| value as f64 / 100.0;
@@ -364,7 +364,7 @@ impl RequestSample {
             has_totals && (client_errors > 0 || matches!(protocol, RequestProtocol::Http | RequestProtocol::Dns));
         let details = &recent.details;
         let error = details.most_frequent().map(|(code, _)| code);
-        RequestFigures {
+        RequestMetrics {
             protocol,
             rate: is_counted.then(|| hundredths(rate)),
             error_percent: self.share(recent.failures()).map(hundredths),
@@ -389,8 +389,8 @@ impl RequestSample {
 /// Requests of about the last 15 seconds. An unknown figure is `null`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct RequestFigures {
-    /// It says why figures are unknown.
+pub struct RequestMetrics {
+    /// It says why metrics are unknown.
     pub protocol: RequestProtocol,
     /// Requests per second.
     pub rate: Option<f64>,
@@ -432,8 +432,8 @@ pub struct RequestFigures {
     pub incomplete: bool,
 }
 
-/// All figures are finite.
-impl Eq for RequestFigures {}
+/// All metrics are finite.
+impl Eq for RequestMetrics {}
 
 #[cfg(test)]
 mod tests {
@@ -474,12 +474,12 @@ mod tests {
         };
         let mut both = sample(RequestProtocol::Tls, 0, 0);
         both.recent.unanswered = 1;
-        assert_eq!(both.figures().error_percent, None);
+        assert_eq!(both.metrics().error_percent, None);
         both = sample(RequestProtocol::Tls, 100, 0);
-        assert_eq!((both.figures().error_percent, both.figures().total_errors), (None, None));
+        assert_eq!((both.metrics().error_percent, both.metrics().total_errors), (None, None));
         both.add(&sample(RequestProtocol::Http, 400, 40));
-        assert_eq!(both.figures().error_percent, Some(10.0));
+        assert_eq!(both.metrics().error_percent, Some(10.0));
         both.add(&sample(RequestProtocol::Tls, 1500, 0));
-        assert_eq!(both.figures().error_percent, Some(2.0), "a lower bound");
+        assert_eq!(both.metrics().error_percent, Some(2.0), "a lower bound");
     }
 }

@@ -3,7 +3,7 @@
 use foldhash::HashMap;
 use serde::Serialize;
 use topology::describe::detail::{EdgeMetrics, ViewEdges};
-use topology::model::metrics::{RequestFigures, RequestSample};
+use topology::model::metrics::{RequestMetrics, RequestSample};
 use topology::{Cluster, NodeId, StaleSince, View};
 use utoipa::ToSchema;
 
@@ -58,13 +58,13 @@ impl StreamedEdges {
     }
 }
 
-/// Keeps only the figures that the map shows, so that an edge seldom changes.
-fn rounded_requests(figures: &RequestFigures) -> RequestFigures {
-    RequestFigures {
-        rate: figures.rate.map(|rate| rounded(rate, TRAFFIC_DIGITS)),
-        error_percent: figures.error_percent.filter(|share| *share >= ERROR_PERCENT_MIN).map(f64::round),
-        p95_micros: figures.p95_micros.filter(|micros| *micros >= P95_MICROS_MIN).map(rounded_whole),
-        ..RequestSample::default().figures()
+/// Keeps only the metrics that the map shows, so that an edge seldom changes.
+fn rounded_requests(totals: &RequestMetrics) -> RequestMetrics {
+    RequestMetrics {
+        rate: totals.rate.map(|rate| rounded(rate, TRAFFIC_DIGITS)),
+        error_percent: totals.error_percent.filter(|share| *share >= ERROR_PERCENT_MIN).map(f64::round),
+        p95_micros: totals.p95_micros.filter(|micros| *micros >= P95_MICROS_MIN).map(rounded_whole),
+        ..RequestSample::default().metrics()
     }
 }
 

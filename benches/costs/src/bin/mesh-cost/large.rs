@@ -36,7 +36,7 @@ const REJOIN_WITHIN: Duration = Duration::from_secs(2);
 const CALM_FOR: Duration = Duration::from_secs(30);
 
 /// A line of the log: a peer has changed its opinion about another one. Hosts are positions in the mesh.
-struct Verdict {
+struct LivenessChange {
     at: Timestamp,
     by: usize,
     about: usize,
@@ -127,7 +127,7 @@ impl Run<'_> {
 
     fn partition(&self) {
         let half = self.hosts.len() / 2;
-        let is_across = |verdict: &Verdict| (verdict.by < half) != (verdict.about < half);
+        let is_across = |verdict: &LivenessChange| (verdict.by < half) != (verdict.about < half);
         let partition = NetworkPartition::between(&self.mesh.hosts[..half], &self.mesh.hosts[half..]);
         let cut = Timestamp::now();
         thread::sleep(PARTITION_FOR);
@@ -194,15 +194,20 @@ impl Run<'_> {
     }
 
     /// Counts the verdicts that a peer is lost.
-    fn lost_since(&self, since: Timestamp, counts: impl Fn(&Verdict) -> bool) -> usize {
+    fn lost_since(&self, since: Timestamp, counts: impl Fn(&LivenessChange) -> bool) -> usize {
         self.verdicts_since(since).iter().filter(|verdict| !verdict.is_live && counts(verdict)).count()
     }
 
-    fn verdicts_since(&self, since: Timestamp) -> Vec<Verdict> {
+    fn verdicts_since(&self, since: Timestamp) -> Vec<LivenessChange> {
         let parse = |by, line: &str| {
             let (at, rest) = line.split_once(" DEBUG liveness changed peer=")?;
             let (about, life) = rest.split_once(" life=")?;
-            Some(Verdict { at: at.trim().parse().ok()?, by, about: *self.hosts.get(about)?, is_live: life == "Live" })
+            Some(LivenessChange {
+                at: at.trim().parse().ok()?,
+                by,
+                about: *self.hosts.get(about)?,
+                is_live: life == "Live",
+            })
         };
         let all = self.logs().flat_map(|(by, log)| Vec::from_iter(log.lines().filter_map(|line| parse(by, line))));
         all.filter(|verdict| verdict.at >= since).collect()
@@ -218,6 +223,6 @@ impl Run<'_> {
 }
 
 /// The time from `start` to the last verdict.
-fn last_after(start: Timestamp, verdicts: &[Verdict]) -> Duration {
+fn last_after(start: Timestamp, verdicts: &[LivenessChange]) -> Duration {
     verdicts.iter().map(|verdict| verdict.at.duration_since(start).unsigned_abs()).max().unwrap_or_default()
 }

@@ -8,10 +8,10 @@ use gossip::identity::key_conflict::KeyConflict;
 
 use super::TenantNetworkConfig;
 use crate::service::UplinkRole;
-use crate::service::handshake::{Refusal, Verdict};
+use crate::service::handshake::{Admission, Refusal};
 use crate::service::links::{Connection, LinkTable};
 
-pub(super) fn judge(config: &TenantNetworkConfig, table: &LinkTable, new: &Connection) -> Verdict {
+pub(super) fn evaluate(config: &TenantNetworkConfig, table: &LinkTable, new: &Connection) -> Admission {
     if !table.ban(new.peer).is_zero() {
         return Err(Refusal::Text("the peer has violated the protocol, and is refused for a while".to_owned()));
     }

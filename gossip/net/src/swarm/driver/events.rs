@@ -192,10 +192,10 @@ impl Driver {
         if let DialError::SameKey(conflict) = reason {
             return self.outbox.push(NetworkEvent::SameKey { address, conflict });
         }
-        if matches!(reason, DialError::Secret | DialError::Stranger(_))
+        if matches!(reason, DialError::Secret | DialError::Untrusted(_))
             && self.complaints.is_due(address.ip(), Instant::now())
         {
-            // The consumer logs a stranger, unless the same peer joins with another address.
+            // The consumer logs an untrusted client, unless the same peer joins with another address.
             if reason == DialError::Secret {
                 warn!(%address, "a peer at this address cannot join: {reason}");
             }

@@ -22,7 +22,7 @@ const PATIENCE: Duration = Duration::from_millis(1500);
 
 /// The result of a check in which the other peer has responded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum ProbeResult {
     LargePacketsArrive,
     LargePacketsLost,
 }
@@ -38,33 +38,33 @@ pub async fn check_path(address: SocketAddr) -> Result<Option<PacketLoss>, DialE
     drop(socket);
     let path = LimitedPath { address, segment_bytes_max };
     Ok(match check(path, ROUNDS_TO_CONFIRM).await? {
-        Verdict::LargePacketsArrive => None,
-        Verdict::LargePacketsLost => PacketLoss::of(&[path]),
+        ProbeResult::LargePacketsArrive => None,
+        ProbeResult::LargePacketsLost => PacketLoss::of(&[path]),
     })
 }
 
 /// Large packets count as lost only if they are lost in all rounds.
-pub(super) async fn check(path: LimitedPath, rounds: usize) -> Result<Verdict, DialError> {
+pub(super) async fn check(path: LimitedPath, rounds: usize) -> Result<ProbeResult, DialError> {
     for _ in 0..rounds {
-        if round(path).await? == Verdict::LargePacketsArrive {
-            return Ok(Verdict::LargePacketsArrive);
+        if round(path).await? == ProbeResult::LargePacketsArrive {
+            return Ok(ProbeResult::LargePacketsArrive);
         }
     }
-    Ok(Verdict::LargePacketsLost)
+    Ok(ProbeResult::LargePacketsLost)
 }
 
 /// Starts a path MTU probe without a limit, and then one with the limit. If the network or the peer fails meanwhile, the second test
 /// fails too, and there is no verdict.
-async fn round(LimitedPath { address, segment_bytes_max }: LimitedPath) -> Result<Verdict, DialError> {
+async fn round(LimitedPath { address, segment_bytes_max }: LimitedPath) -> Result<ProbeResult, DialError> {
     let large = in_time(async { AnsweredProbe::start(connect(address, None).await?).await }).await?;
     let small = async {
         in_time(connect_and_test(address, Some(segment_bytes_max))).await?;
         sleep(PATIENCE).await;
-        Ok(Verdict::LargePacketsLost)
+        Ok(ProbeResult::LargePacketsLost)
     };
     tokio::select! {
         biased;
-        passed = large.finish() => passed.map(|_| Verdict::LargePacketsArrive).map_err(failed),
+        passed = large.finish() => passed.map(|_| ProbeResult::LargePacketsArrive).map_err(failed),
         verdict = small => verdict,
     }
 }

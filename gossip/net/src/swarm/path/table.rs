@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::net::{IpAddr, SocketAddr};
 
-use super::check::Verdict;
+use super::check::ProbeResult;
 
 /// Maximum number of paths. Further paths work too, but they are not reported, and each dial has to find their segment size.
 const PATHS_MAX: usize = 64;
@@ -69,7 +69,7 @@ impl PathTable {
         }
     }
 
-    /// Remembers an accepted connection with a limit. It causes no check yet, because a stranger may have dialled.
+    /// Remembers an accepted connection with a limit. It causes no check yet, because an untrusted client may have dialled.
     pub(super) fn on_accepted(&mut self, remote_port: u16, path: LimitedPath) {
         self.accepted.truncate(ACCEPTED_MAX - 1);
         self.accepted.push_front((remote_port, path));
@@ -88,11 +88,11 @@ impl PathTable {
     }
 
     /// Takes the result of a check. `None` means that the check has failed.
-    pub(super) fn on_checked(&mut self, host: IpAddr, verdict: Option<Verdict>) -> Option<PathChange> {
+    pub(super) fn on_checked(&mut self, host: IpAddr, verdict: Option<ProbeResult>) -> Option<PathChange> {
         let entry = self.entries.remove(self.position(host)?);
         match verdict {
-            Some(Verdict::LargePacketsArrive) => entry.is_confirmed.then_some(PathChange::Repaired),
-            Some(Verdict::LargePacketsLost) => {
+            Some(ProbeResult::LargePacketsArrive) => entry.is_confirmed.then_some(PathChange::Repaired),
+            Some(ProbeResult::LargePacketsLost) => {
                 self.entries.push(Entry { is_confirmed: true, failed_checks: 0, ..entry });
                 (!entry.is_confirmed).then_some(PathChange::Confirmed)
             }
@@ -121,8 +121,8 @@ impl PathTable {
 mod tests {
     use super::*;
 
-    const LOST: Option<Verdict> = Some(Verdict::LargePacketsLost);
-    const ARRIVE: Option<Verdict> = Some(Verdict::LargePacketsArrive);
+    const LOST: Option<ProbeResult> = Some(ProbeResult::LargePacketsLost);
+    const ARRIVE: Option<ProbeResult> = Some(ProbeResult::LargePacketsArrive);
 
     fn path(host: u8) -> LimitedPath {
         LimitedPath { address: ([10, 0, 0, host], 4030).into(), segment_bytes_max: 1200 }

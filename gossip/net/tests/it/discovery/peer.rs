@@ -28,7 +28,7 @@ impl DiscoveryPeer {
         let stop = CancellationToken::new();
         let task = tokio::spawn(discovery::run(
             config,
-            limits::Strangers::default(),
+            limits::UntrustedAddresses::default(),
             found_sender,
             view_receiver,
             status_sender,

@@ -97,11 +97,11 @@ pub(super) struct Service {
     pub(super) url: String,
     pub(super) id: PeerId,
     pub(super) network: TenantNetwork,
-    front: watch::Sender<Front>,
+    gateway: watch::Sender<Gateway>,
 }
 
 #[derive(Clone)]
-struct Front {
+struct Gateway {
     keypair: Arc<Keypair>,
     acceptor: TenantAcceptor,
     /// Drops the futures of `serve`.
@@ -117,22 +117,22 @@ pub(super) struct Peer {
 impl Service {
     pub(super) async fn start(config: TenantNetworkConfig, tls: Option<TlsAcceptor>) -> Service {
         let scheme = if tls.is_some() { "https" } else { "http" };
-        let (network, front) = Front::start(config);
-        let id = id(&front.keypair);
-        let (front, current) = watch::channel(front);
+        let (network, gateway) = Gateway::start(config);
+        let id = id(&gateway.keypair);
+        let (gateway, current) = watch::channel(gateway);
         let address = http_server(tls, move |request, remote| current.borrow().clone().respond(request, remote)).await;
-        Service { url: format!("{scheme}://localhost:{}", address.port()), id, network, front }
+        Service { url: format!("{scheme}://localhost:{}", address.port()), id, network, gateway }
     }
 
     /// Ends the tenant, and starts it again with a new key.
     pub(super) fn restart(&mut self) {
-        let (network, front) = Front::start(limits());
-        (self.id, self.network) = (id(&front.keypair), network);
-        self.front.send_replace(front);
+        let (network, gateway) = Gateway::start(limits());
+        (self.id, self.network) = (id(&gateway.keypair), network);
+        self.gateway.send_replace(gateway);
     }
 
     pub(super) fn drop_connections(&self) {
-        self.front.send_modify(|front| std::mem::take(&mut front.stop).cancel());
+        self.gateway.send_modify(|gateway| std::mem::take(&mut gateway.stop).cancel());
     }
 
     pub(super) async fn join(&mut self, role: UplinkRole) -> Peer {
@@ -156,12 +156,12 @@ impl Service {
     }
 }
 
-impl Front {
-    fn start(config: TenantNetworkConfig) -> (TenantNetwork, Front) {
+impl Gateway {
+    fn start(config: TenantNetworkConfig) -> (TenantNetwork, Gateway) {
         let keypair = Arc::new(config.keypair.clone());
         let network = start_tenant(config);
-        let front = Front { keypair, acceptor: network.acceptor.clone(), stop: CancellationToken::new() };
-        (network, front)
+        let gateway = Gateway { keypair, acceptor: network.acceptor.clone(), stop: CancellationToken::new() };
+        (network, gateway)
     }
 
     fn respond(self, request: Request<Incoming>, remote: SocketAddr) -> Response {

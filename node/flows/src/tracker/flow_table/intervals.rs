@@ -1,6 +1,6 @@
 //! Learns the intervals of clients that connect regularly but rarely, such as a monitor that asks once a minute.
 //!
-//! If a flow returns after it was removed, the new flow stays long enough for such a pause. A longer stay for all
+//! If a flow returns after it was removed, the new flow stays long enough for such a pause. A longer TTL for all
 //! flows would avoid this first gap. But most flows never return, and every host would have to keep them.
 
 use std::collections::BTreeMap;
@@ -40,7 +40,7 @@ impl Intervals {
     /// Returns the time for which a flow that returns must stay after its last connection. It is 2.5 times the pause, so the flow stays even if
     /// the client skips one connection. The pause stays stored, because another flow often replaces this one when its process
     /// becomes known. Zero for other flows.
-    pub(super) fn stay_of_new_flow(&mut self, key: &OwnerlessFlowKey, now: Instant) -> Duration {
+    pub(super) fn ttl_of_new_flow(&mut self, key: &OwnerlessFlowKey, now: Instant) -> Duration {
         let pause = self.pauses.get_mut(key);
         let pause = pause.map(|pause| *pause.length.get_or_insert(now.saturating_duration_since(pause.since)));
         pause.filter(|pause| *pause <= PAUSE_MAX).map_or(Duration::ZERO, |pause| pause * 5 / 2)

@@ -73,8 +73,8 @@ fn a_new_generation_of_translations_does_not_change_a_rate() {
 #[test]
 fn byte_counts_that_are_missing_once_stay_as_they_were() {
     let mut world = World::new(EndSource::ScansOnly);
-    for (at, figures) in [(0.0, "1000000000 0"), (5.0, "?"), (10.0, "1000000000 0")] {
-        world.round(at, &[(WEB, &format!("7 172.17.0.2:4000 > 10.9.9.9:80 {figures}"))], Vec::new());
+    for (at, counters) in [(0.0, "1000000000 0"), (5.0, "?"), (10.0, "1000000000 0")] {
+        world.round(at, &[(WEB, &format!("7 172.17.0.2:4000 > 10.9.9.9:80 {counters}"))], Vec::new());
         world.expect("7.70/to/10.9.9.9/80 1/1");
     }
 }

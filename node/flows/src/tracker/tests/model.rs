@@ -167,7 +167,7 @@ impl Model {
         let metrics = flows.metrics_if_changed(now).or_else(|| flows.published()).unwrap_or_default();
         let mut counted = BTreeMap::new();
         for flow in flows.flows() {
-            let sample = metrics.figures(flow.serial).expect("every flow has a row");
+            let sample = metrics.of_flow(flow.serial).expect("every flow has a row");
             let (open, opened) = counted.entry(flow.key.remote).or_insert((0, 0));
             (*open, *opened) = (*open + u64::from(sample.open), *opened + u64::from(sample.opened));
         }

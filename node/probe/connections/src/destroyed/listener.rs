@@ -37,8 +37,8 @@ pub struct DestroyNotification {
     /// Identifies its socket.
     pub cookie: Option<SocketCookie>,
     /// Its total traffic, and its round trip time.
-    pub figures: TcpInfo,
-    /// Outgoing if its figures show that this end opened it. Otherwise `None`.
+    pub counters: TcpInfo,
+    /// Outgoing if its counters show that this end opened it. Otherwise `None`.
     pub direction: Option<Direction>,
 }
 
@@ -106,14 +106,14 @@ fn connection(payload: &[u8], nsid: Option<i32>) -> Result<Option<DestroyNotific
     let header = InetResponseHeader::parse(payload).map_err(|_| MalformedPayload)?;
     let id = header.socket_id;
     let attributes = SocketAttributes::read(&payload[SOCKET_BYTES..])?;
-    let Some(figures) = attributes.figures else { return Ok(None) };
-    let was_established = figures.rtt_micros > 0 || figures.sent > 0 || figures.received > 0;
+    let Some(counters) = attributes.counters else { return Ok(None) };
+    let was_established = counters.rtt_micros > 0 || counters.sent > 0 || counters.received > 0;
     Ok((id.destination_port != 0 && was_established).then(|| DestroyNotification {
         nsid,
         local: address(id.source_address, id.source_port),
         remote: address(id.destination_address, id.destination_port),
         cookie: cookie(id.cookie),
-        figures,
+        counters,
         direction: attributes.sent.and_then(SendCounters::direction_of_ended),
     }))
 }

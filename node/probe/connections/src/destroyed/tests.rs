@@ -10,7 +10,7 @@ const NSID: &[u8] = include_bytes!("../../tests/fixtures/sock_diag/nsid.bin");
 fn recorded_notifications_are_parsed_without_listeners_and_failed_attempts() {
     let ended = parse(DESTROYED, Some(3));
     let line = |end: &DestroyNotification| {
-        format!("{} {} {} {}", end.local, end.remote, end.figures.sent, end.figures.received)
+        format!("{} {} {} {}", end.local, end.remote, end.counters.sent, end.counters.received)
     };
     let want = [
         // columns: local address, remote address, bytes sent, bytes received. SYN and FIN count as one byte each.
@@ -22,7 +22,7 @@ fn recorded_notifications_are_parsed_without_listeners_and_failed_attempts() {
     assert_eq!(ended.iter().map(line).collect::<Vec<_>>(), want);
     let outgoing = Some(Direction::Outgoing);
     assert_eq!(ended.iter().map(|end| end.direction).collect::<Vec<_>>(), [outgoing, None, outgoing, None]);
-    assert!(ended.iter().all(|end| end.nsid == Some(3) && end.figures.rtt_micros > 0));
+    assert!(ended.iter().all(|end| end.nsid == Some(3) && end.counters.rtt_micros > 0));
 }
 
 #[test]
@@ -117,7 +117,7 @@ mod needs_root {
                             missing.swap_remove(at);
                             // The other end's FIN counts as a sixth byte. It is not counted if it arrives when only a socket
                             // in TIME_WAIT is left.
-                            assert!(end.figures.sent == 2 && [5, 6].contains(&end.figures.received), "{end:?}");
+                            assert!(end.counters.sent == 2 && [5, 6].contains(&end.counters.received), "{end:?}");
                         }
                     }
                 }

@@ -95,10 +95,10 @@ impl DestroyedConnectionFeed {
 
     fn find_namespace(
         &self,
-        DestroyNotification { nsid, local, remote, cookie, figures, direction }: DestroyNotification,
+        DestroyNotification { nsid, local, remote, cookie, counters, direction }: DestroyNotification,
     ) -> Option<DestroyedConnection> {
         let netns = nsid.map_or(self.own, |id| self.ids.get(id))?;
-        Some(DestroyedConnection { netns, local, remote, cookie, figures, direction })
+        Some(DestroyedConnection { netns, local, remote, cookie, counters, direction })
     }
 }
 
@@ -229,7 +229,7 @@ mod tests {
 
     fn ended(nsid: Option<i32>, port: u16) -> DestroyNotification {
         let local = SocketAddr::new([10, 0, 0, 1].into(), port);
-        DestroyNotification { nsid, local, remote: local, cookie: None, figures: TcpInfo::default(), direction: None }
+        DestroyNotification { nsid, local, remote: local, cookie: None, counters: TcpInfo::default(), direction: None }
     }
 
     #[test]

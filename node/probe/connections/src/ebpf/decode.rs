@@ -16,8 +16,8 @@ pub(super) type ProcessBytes = [u8; 16];
 pub(super) type TaskBytes = [u8; 64];
 /// `struct flow`.
 pub(super) type FlowBytes = [u8; 72];
-/// `struct figures`.
-pub(super) type FiguresBytes = [u8; 40];
+/// `struct counters`.
+pub(super) type CountersBytes = [u8; 40];
 /// `struct holder`.
 pub(super) type HolderBytes = [u8; 32];
 /// `struct client`.
@@ -69,9 +69,9 @@ pub(super) fn process_of(flow: &FlowBytes) -> ProcessBytes {
     at(flow, 0)
 }
 
-/// Decodes an entry of the map of ended connections: its key `flow` and its value `figures`. `task` describes the
+/// Decodes an entry of the map of ended connections: its key `flow` and its value `counters`. `task` describes the
 /// process in the key.
-pub(super) fn ended(flow: &FlowBytes, figures: &FiguresBytes, task: Option<Arc<Task>>) -> EndedConnections {
+pub(super) fn ended(flow: &FlowBytes, counters: &CountersBytes, task: Option<Arc<Task>>) -> EndedConnections {
     let local_port = u16::from_be_bytes(at(flow, 52));
     let remote_port = u16::from_be_bytes(at(flow, 54));
     let direction = match u64::from_ne_bytes(at(flow, 56)) {
@@ -85,7 +85,7 @@ pub(super) fn ended(flow: &FlowBytes, figures: &FiguresBytes, task: Option<Arc<T
         Direction::Incoming => (remote_port, local_port),
         Direction::Outgoing => (local_port, remote_port),
     };
-    let number = |index: usize| u64::from_ne_bytes(at(figures, index * 8));
+    let number = |index: usize| u64::from_ne_bytes(at(counters, index * 8));
     EndedConnections {
         netns: Netns(u32::from_ne_bytes(at(flow, 48)).into()),
         cookie: SocketCookie::new(u64::from_ne_bytes(at(flow, 64))),
@@ -210,7 +210,7 @@ mod tests {
         bytes.concat().try_into().expect("72 bytes")
     }
 
-    fn figures(numbers: [u64; 5]) -> FiguresBytes {
+    fn counters(numbers: [u64; 5]) -> CountersBytes {
         numbers.map(u64::to_ne_bytes).concat().try_into().expect("40 bytes")
     }
 
@@ -245,7 +245,7 @@ mod tests {
                 totals: TrafficTotals { count: 1, sent: 2, received: 3, counters: Counters { retransmits: u64::MAX } },
                 rtt_micros: 150,
             };
-            assert_eq!(ended(&bytes, &figures([1, 2, 3, u64::MAX, 150]), None), want);
+            assert_eq!(ended(&bytes, &counters([1, 2, 3, u64::MAX, 150]), None), want);
         }
     }
 
@@ -253,7 +253,7 @@ mod tests {
     fn a_cookie_of_0_is_none_and_an_impossible_round_trip_time_is_0() {
         let bytes = flow("10.0.0.1", "10.0.0.2", (0, 443), 2, 0);
         for (rtt, want) in [(0, 0), (150, 150), (u64::from(u32::MAX), u32::MAX), (u64::MAX, 0)] {
-            let got = ended(&bytes, &figures([1, 2, 3, 4, rtt]), None);
+            let got = ended(&bytes, &counters([1, 2, 3, 4, rtt]), None);
             assert_eq!((got.cookie, got.rtt_micros), (None, want));
         }
     }

@@ -39,7 +39,7 @@ const EVENTS: u32 = 0;
 const LOSSES: RangeInclusive<u32> = 1..=3;
 const ENDED: u32 = 5;
 
-type EndedMap = BpfMap<MapData, decode::FlowBytes, decode::FiguresBytes>;
+type EndedMap = BpfMap<MapData, decode::FlowBytes, decode::CountersBytes>;
 
 /// The loaded BPF program. It counts connections from [`Tracer::load`] on, until the `Tracer` is dropped.
 pub struct Tracer {
@@ -204,11 +204,11 @@ impl Tracer {
     fn move_out(&mut self, map: usize, ended: &mut Vec<EndedConnections>) -> Result<(), MapError> {
         let rows = self.ended_maps[map].iter().collect::<Result<Vec<_>, _>>()?;
         let mut tasks = HashMap::new();
-        for (flow, figures) in rows {
+        for (flow, counters) in rows {
             self.ended_maps[map].remove(&flow)?;
             let process = decode::process_of(&flow);
             let task = tasks.entry(process).or_insert_with(|| self.task(&process)).clone();
-            ended.push(decode::ended(&flow, &figures, task));
+            ended.push(decode::ended(&flow, &counters, task));
         }
         Ok(())
     }

@@ -20,7 +20,7 @@ use crate::sock_diag::InetSocket;
 const REFRESH: Duration = Duration::from_secs(30);
 /// Minimum time between two reads if a socket has an unknown local address. Without a minimum, an address that belongs to no
 /// interface would cause a read in every scan. Transparent proxies use such addresses.
-const STRANGER_GAP: Duration = Duration::from_secs(5);
+const UNKNOWN_ADDRESS_GAP: Duration = Duration::from_secs(5);
 /// Backoff after the first read that found no addresses. Each further read without addresses doubles the backoff. A container
 /// gets its addresses a moment after its namespace was created, or never.
 const EMPTY_WAIT: Duration = Duration::from_millis(500);
@@ -146,12 +146,12 @@ impl NetnsAddresses {
         let Some(read_at) = self.read_at else { return true };
         let age = now.saturating_duration_since(read_at);
         let is_regular = age >= REFRESH || self.networks.is_empty() && self.backoff.is_due(now);
-        is_regular || age >= STRANGER_GAP && sockets.any(|socket| self.is_stranger(socket.local.ip()))
+        is_regular || age >= UNKNOWN_ADDRESS_GAP && sockets.any(|socket| self.is_unknown(socket.local.ip()))
     }
 
     /// Whether `ip` should be an address of the namespace but is not. Loopback, unspecified and multicast addresses are never
     /// listed.
-    fn is_stranger(&self, ip: IpAddr) -> bool {
+    fn is_unknown(&self, ip: IpAddr) -> bool {
         let is_never_listed = ip.is_loopback() || ip.is_unspecified() || ip.is_multicast();
         !is_never_listed && !self.networks.iter().any(|network| network.address == ip) && self.further(ip).is_none()
     }
@@ -176,7 +176,7 @@ mod tests {
             state: SocketState::Established,
             inode: 1,
             cookie: None,
-            figures: None,
+            counters: None,
             direction: None,
         }
     }

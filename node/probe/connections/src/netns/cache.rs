@@ -33,7 +33,7 @@ pub(super) const IDLE_AFTER_INTERVALS: u64 = 3;
 pub(super) const IDLE_INTERVALS: u32 = 6;
 /// Replaces [`IDLE_INTERVALS`] while no process of the namespace runs. This is two minutes. Only its addresses can change then.
 const ASLEEP_INTERVALS: u32 = 24;
-/// Maximum number of open connections whose figures (byte counts and round-trip time) are read one by one, at 1 to 1.2 µs
+/// Maximum number of open connections whose counters (byte counts and round-trip time) are read one by one, at 1 to 1.2 µs
 /// each. For more connections, one dump is cheaper. A dump walks the socket table of the whole machine (about 1 ms for
 /// 262,144 buckets) and takes 0.8 µs per connection. The costs are equal at about 3,000 connections, or fewer on a machine
 /// with less memory, because its table is smaller.
@@ -121,8 +121,8 @@ pub(super) struct NetnsReadContext<'a> {
     pub(super) now: Instant,
     /// Number of the current interval of the [`TcpInfoSchedule`](super::TcpInfoSchedule).
     pub(super) interval: u64,
-    /// Figures of unchanged connections are not read again before they have this age.
-    pub(super) figures_age_min: Duration,
+    /// Counters of unchanged connections are not read again before they have this age.
+    pub(super) counters_age_min: Duration,
     /// Maximum number of sockets to read.
     pub(super) limit: usize,
     /// Whether to include closed connections.
@@ -143,7 +143,7 @@ pub(super) struct CachedTcpConnections {
     pub(super) dumped: u64,
     /// Number of the interval in which the namespace was last read.
     interval: Option<u64>,
-    /// When the figures were read. They can be older than the scan that returns them.
+    /// When the counters were read. They can be older than the scan that returns them.
     read_at: Option<Instant>,
     /// When `sockets` was last known to be current.
     looked_at: Option<Instant>,
@@ -186,7 +186,7 @@ impl CachedTcpConnections {
     ) -> Result<SocketDifference, NetlinkError> {
         let is_new_interval = self.interval != Some(here.interval);
         self.interval = Some(here.interval);
-        // Another source reports the connections that came and ended, so the figures of open connections can wait for the
+        // Another source reports the connections that came and ended, so the counters of open connections can wait for the
         // next interval. An unaccepted connection cannot wait, because its process is not known yet.
         if here.is_calm && !is_new_interval && !self.has_unaccepted {
             return Ok(SocketDifference::Unchanged);
@@ -194,7 +194,7 @@ impl CachedTcpConnections {
         if self.holds(&here) {
             self.looked_at = Some(here.now);
             let open = self.sockets.iter().filter(|socket| socket.is_open()).count();
-            let are_young = |at| here.now.saturating_duration_since(at) < here.figures_age_min;
+            let are_young = |at| here.now.saturating_duration_since(at) < here.counters_age_min;
             if open == 0 || !is_new_interval || self.read_at.is_some_and(are_young) {
                 return Ok(SocketDifference::Unchanged);
             }
@@ -211,7 +211,7 @@ impl CachedTcpConnections {
         let mut extent = DumpExtent::Whole;
         // If the counters show no sockets except the listeners, there are no connections to dump.
         if !here.counters.is_some_and(|counters| counters.agree(listeners, &[])) {
-            let wanted = SocketQuery::Connections { figures: true, includes_closed: here.includes_closed };
+            let wanted = SocketQuery::Connections { counters: true, includes_closed: here.includes_closed };
             extent = sock_diag::dump(wanted, here.limit, &mut sockets)?;
             *dumped += 1;
             connecting.extend(sockets.extract_if(.., |socket| socket.state == SocketState::SynSent));
@@ -354,12 +354,12 @@ pub(super) fn replace(known: &mut Arc<[InetSocket]>, now: Vec<InetSocket>) -> So
 }
 
 fn compare(before: &[InetSocket], now: &[InetSocket]) -> SocketDifference {
-    let without_figures = |socket: &InetSocket| InetSocket { figures: None, direction: None, ..*socket };
-    let is_same = |(before, now): (&InetSocket, &InetSocket)| without_figures(before) == without_figures(now);
+    let without_counters = |socket: &InetSocket| InetSocket { counters: None, direction: None, ..*socket };
+    let is_same = |(before, now): (&InetSocket, &InetSocket)| without_counters(before) == without_counters(now);
     if before == now {
         SocketDifference::Unchanged
     } else if before.len() == now.len() && before.iter().zip(now).all(is_same) {
-        SocketDifference::Figures
+        SocketDifference::Counters
     } else {
         SocketDifference::Sockets
     }

@@ -1,5 +1,5 @@
 //! Reads sockets from `/proc/PID/net/{tcp,udp}{,6}`. This module is used if the kernel refuses sock_diag. Each socket is a
-//! line of text. Reading the text is slower and gives no figures, but it needs no privileges, and the thread does not have
+//! line of text. Reading the text is slower and gives no counters, but it needs no privileges, and the thread does not have
 //! to enter the namespace. The crate `procfs` has a parser too, but it has no limit on the number of sockets.
 
 use std::fs::File;
@@ -58,7 +58,7 @@ fn parse(line: &[u8], protocol: Protocol) -> Option<InetSocket> {
     let remote = endpoint(words.next()?)?;
     let state = SocketState::from_kernel(protocol, u8::from_str_radix(words.next()?, 16).ok()?)?;
     let inode = words.nth(5)?.parse().ok()?;
-    Some(InetSocket { local, remote, protocol, state, inode, cookie: None, figures: None, direction: None })
+    Some(InetSocket { local, remote, protocol, state, inode, cookie: None, counters: None, direction: None })
 }
 
 /// Parses an endpoint such as `0100007F:1F90`. The address consists of 32-bit words, printed as numbers in the machine's

@@ -1,19 +1,19 @@
-//! Decides when to read the figures (`tcp_info`) of a namespace's connections. The kernel's socket counters do not change
-//! with the traffic, so the figures are read at a fixed interval.
+//! Decides when to read the counters (`tcp_info`) of a namespace's connections. The kernel's socket counters do not change
+//! with the traffic, so the counters are read at a fixed interval.
 
 use std::time::{Duration, Instant};
 
 use topology::Netns;
 
-/// Interval at which the figures of a namespace are read. Rates are shown for the last few seconds, so a shorter interval is
+/// Interval at which the counters of a namespace are read. Rates are shown for the last few seconds, so a shorter interval is
 /// not needed.
 pub const TCP_INFO_INTERVAL: Duration = Duration::from_secs(5);
 
-/// If a host has more TCP sockets than this, the figures are read in every second interval. Reading them costs about 5 µs per
+/// If a host has more TCP sockets than this, the counters are read in every second interval. Reading them costs about 5 µs per
 /// socket, and would be the largest cost of such a host.
 const MANY_SOCKETS: usize = 1000;
 
-/// Interval at which a host with [`MANY_SOCKETS`] reads the figures while nobody watches. Counts of connections stay exact,
+/// Interval at which a host with [`MANY_SOCKETS`] reads the counters while nobody watches. Counts of connections stay exact,
 /// and rates become means over this interval.
 const UNWATCHED_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -26,10 +26,10 @@ const START_TIMES: u32 = 2;
 pub(super) struct ReadingPace {
     /// Number of intervals between two readings of a namespace.
     pub(super) every: u32,
-    /// A reading leaves out the figures if they are younger than this.
-    pub(super) figures_age_min: Duration,
-    /// Maximum time between two readings of the figures of a connection.
-    pub(super) figures_interval: Duration,
+    /// A reading leaves out the counters if they are younger than this.
+    pub(super) counters_age_min: Duration,
+    /// Maximum time between two readings of the counters of a connection.
+    pub(super) counters_interval: Duration,
 }
 
 /// Whether `netns` had its turn after interval `last`, up to interval `now`, if it has one turn in `every` intervals.
@@ -54,12 +54,12 @@ impl TcpInfoSchedule {
         let interval = TCP_INFO_INTERVAL * every;
         let is_slowed = sockets > MANY_SOCKETS && !is_watched;
         self.slowed_at = is_slowed.then_some(now).or(self.slowed_at);
-        // After a viewer has come, a namespace keeps its old figures until its next turn.
-        let has_old_figures = self.slowed_at.is_some_and(|at| now.saturating_duration_since(at) < 2 * interval);
+        // After a viewer has come, a namespace keeps its old counters until its next turn.
+        let has_old_counters = self.slowed_at.is_some_and(|at| now.saturating_duration_since(at) < 2 * interval);
         ReadingPace {
             every,
-            figures_age_min: if is_slowed { UNWATCHED_INTERVAL.saturating_sub(interval / 2) } else { Duration::ZERO },
-            figures_interval: if has_old_figures { UNWATCHED_INTERVAL } else { interval },
+            counters_age_min: if is_slowed { UNWATCHED_INTERVAL.saturating_sub(interval / 2) } else { Duration::ZERO },
+            counters_interval: if has_old_counters { UNWATCHED_INTERVAL } else { interval },
         }
     }
 
@@ -89,7 +89,7 @@ mod tests {
         let mut schedule = TcpInfoSchedule::default();
         let start = Instant::now();
         let cases = [
-            // columns: second, sockets, whether somebody watches, expected minimum age and interval of the figures
+            // columns: second, sockets, whether somebody watches, expected minimum age and interval of the counters
             (0, 1000, false, (0, 5)),
             (1, 1001, true, (0, 10)),
             (2, 1001, false, (55, 60)),
@@ -98,7 +98,7 @@ mod tests {
         ];
         for (second, sockets, is_watched, want) in cases {
             let pace = schedule.pace(sockets, is_watched, start + Duration::from_secs(second));
-            assert_eq!((pace.figures_age_min.as_secs(), pace.figures_interval.as_secs()), want, "second {second}");
+            assert_eq!((pace.counters_age_min.as_secs(), pace.counters_interval.as_secs()), want, "second {second}");
         }
     }
 

@@ -191,7 +191,7 @@ fn connections_are_settled_if_the_counters_agree_or_did_not_change() {
             state,
             inode,
             cookie: None,
-            figures: None,
+            counters: None,
             direction: None,
         };
         let connections = connections.chars().map(|letter| match letter {

@@ -67,7 +67,7 @@ fn socket(payload: &[u8], protocol: Protocol) -> Result<Option<InetSocket>, Malf
         state,
         inode: header.inode.into(),
         cookie: cookie(id.cookie),
-        figures: attributes.figures,
+        counters: attributes.counters,
         direction: attributes.sent.and_then(|sent| sent.direction(state, header.send_queue)),
     }))
 }
@@ -76,7 +76,7 @@ fn socket(payload: &[u8], protocol: Protocol) -> Result<Option<InetSocket>, Malf
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct SocketAttributes {
     v6_only: bool,
-    pub(crate) figures: Option<TcpInfo>,
+    pub(crate) counters: Option<TcpInfo>,
     pub(crate) sent: Option<SendCounters>,
 }
 
@@ -88,7 +88,7 @@ impl SocketAttributes {
             match attribute.kind() {
                 INET_DIAG_SKV6ONLY => read.v6_only = attribute.value().first().is_some_and(|flag| *flag != 0),
                 INET_DIAG_INFO => {
-                    (read.figures, read.sent) = (figures(attribute.value()), SendCounters::read(attribute.value()));
+                    (read.counters, read.sent) = (counters(attribute.value()), SendCounters::read(attribute.value()));
                 }
                 _ => {}
             }
@@ -112,7 +112,7 @@ const DSACK_DUPS_AT: usize = 216;
 const TIMEOUTS_MIN: u8 = 4;
 
 /// `None` if `info` is too short to contain the byte counts, which is the case before Linux 4.1.
-fn figures(info: &[u8]) -> Option<TcpInfo> {
+fn counters(info: &[u8]) -> Option<TcpInfo> {
     let half = |at: usize| info.get(at..)?.first_chunk().map(|bytes| u32::from_ne_bytes(*bytes));
     let whole = |at: usize| info.get(at..)?.first_chunk().map(|bytes| u64::from_ne_bytes(*bytes));
     Some(TcpInfo {

@@ -24,16 +24,16 @@ pub fn dump(wanted: SocketQuery, limit: usize, sockets: &mut Vec<InetSocket>) ->
     })
 }
 
-/// Updates the figures (byte counts and round-trip time) of the open connections in `connections`, with one look-up each.
+/// Updates the counters (byte counts and round-trip time) of the open connections in `connections`, with one look-up each.
 /// For few connections, this is cheaper than a dump. Returns the number of updated connections. A connection that is gone,
-/// or bound to an interface, keeps its old figures.
+/// or bound to an interface, keeps its old counters.
 ///
 /// # Errors
-/// [`NetlinkError`]. Some of the figures may already be updated then.
+/// [`NetlinkError`]. Some of the counters may already be updated then.
 pub fn refresh(connections: &mut [InetSocket]) -> Result<usize, NetlinkError> {
     let mut refreshed = 0;
     look_up_each(connections.iter_mut().filter(|socket| socket.is_open()).collect(), |asked, found| {
-        asked.figures = found.figures;
+        asked.counters = found.counters;
         asked.direction = asked.direction.or(found.direction);
         refreshed += 1;
     })?;
@@ -88,7 +88,7 @@ fn look_up_batch(
             let (Some(asked), Some(found)) = (asked, found) else { return };
             // If the connection has ended, the kernel returns a newer connection with the same addresses, or else the
             // listener. The cookie shows that it is another socket.
-            if asked.cookie == found.cookie && found.figures.is_some() {
+            if asked.cookie == found.cookie && found.counters.is_some() {
                 take(asked, found);
             }
         })?;

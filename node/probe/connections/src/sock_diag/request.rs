@@ -34,8 +34,8 @@ pub enum SocketQuery {
     Listeners,
     /// TCP sockets in any other state of [`SocketState`](super::SocketState).
     Connections {
-        /// Whether to include [`InetSocket::figures`].
-        figures: bool,
+        /// Whether to include [`InetSocket::counters`].
+        counters: bool,
         /// Whether to include connections in `TIME_WAIT`. On a host with many short connections, nearly all connections are
         /// in this state.
         includes_closed: bool,
@@ -58,9 +58,9 @@ impl SocketQuery {
     pub(crate) fn requests(self) -> Vec<Vec<u8>> {
         match self {
             Self::Listeners => vec![dump_tcp(&[TCP_LISTEN], 0)],
-            Self::Connections { figures, includes_closed } => {
+            Self::Connections { counters, includes_closed } => {
                 let states = if includes_closed { CONNECTED } else { OPEN };
-                vec![dump_tcp(&[states, &[TCP_SYN_SENT]].concat(), if figures { WITH_INFO } else { 0 })]
+                vec![dump_tcp(&[states, &[TCP_SYN_SENT]].concat(), if counters { WITH_INFO } else { 0 })]
             }
             Self::Datagrams => vec![dump_udp(AF_INET), dump_udp(AF_INET6)],
         }
@@ -100,7 +100,7 @@ fn dump_udp(family: u8) -> Vec<u8> {
     bytes
 }
 
-/// Appends to `bytes` a request for one TCP connection and its figures.
+/// Appends to `bytes` a request for one TCP connection and its counters.
 ///
 /// The request names no interface, so a connection that is bound to one is not found. The request also contains no cookie,
 /// so the response can be about another socket with the same addresses.

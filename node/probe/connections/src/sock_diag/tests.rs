@@ -12,7 +12,7 @@ use crate::netlink::{DumpExtent, DumpProgress, NetlinkError};
 
 const LISTENERS: &[u8] = include_bytes!("../../tests/fixtures/sock_diag/listeners.bin");
 const CONNECTIONS: &[u8] = include_bytes!("../../tests/fixtures/sock_diag/connections.bin");
-const FIGURES: &[u8] = include_bytes!("../../tests/fixtures/sock_diag/figures.bin");
+const COUNTERS: &[u8] = include_bytes!("../../tests/fixtures/sock_diag/counters.bin");
 const DATAGRAMS: &[u8] = include_bytes!("../../tests/fixtures/sock_diag/datagrams.bin");
 const LOOK_UPS: &[u8] = include_bytes!("../../tests/fixtures/sock_diag/look_ups.bin");
 const REFUSED: &[u8] = include_bytes!("../../tests/fixtures/sock_diag/refused.bin");
@@ -83,12 +83,12 @@ fn a_recorded_dump_of_connections_is_parsed() {
 
 #[test]
 fn a_dump_can_include_byte_counts() {
-    let (sockets, _) = parsed(FIGURES).unwrap();
+    let (sockets, _) = parsed(COUNTERS).unwrap();
     let (without, _) = parsed(CONNECTIONS).unwrap();
     assert_eq!(lines(&sockets), lines(&without));
-    let figures = |local: u16, remote: u16| {
+    let counters = |local: u16, remote: u16| {
         let is_it = |socket: &&InetSocket| (socket.local.port(), socket.remote.port()) == (local, remote);
-        sockets.iter().find(is_it).expect("recorded").figures
+        sockets.iter().find(is_it).expect("recorded").counters
     };
     let cases = [
         // columns: local port, remote port, expected bytes sent and received
@@ -99,17 +99,17 @@ fn a_dump_can_include_byte_counts() {
         (40007, 9091, None), // in `TIME_WAIT`, the kernel keeps only the addresses
     ];
     for (local, remote, want) in cases {
-        let got = figures(local, remote);
-        assert_eq!(got.map(|figures| (figures.sent, figures.received)), want, "{local} {remote}");
-        assert!(got.is_none_or(|figures| figures.rtt_micros > 0 && figures.counters.retransmits == 0), "{got:?}");
+        let got = counters(local, remote);
+        assert_eq!(got.map(|counters| (counters.sent, counters.received)), want, "{local} {remote}");
+        assert!(got.is_none_or(|counters| counters.rtt_micros > 0 && counters.counters.retransmits == 0), "{got:?}");
     }
-    assert!(without.iter().all(|socket| socket.figures.is_none()));
+    assert!(without.iter().all(|socket| socket.counters.is_none()));
 }
 
 #[test]
 fn the_byte_counts_show_which_end_has_connected() {
-    let (sockets, _) = parsed(FIGURES).unwrap();
-    for socket in sockets.iter().filter(|socket| socket.figures.is_some()) {
+    let (sockets, _) = parsed(COUNTERS).unwrap();
+    for socket in sockets.iter().filter(|socket| socket.counters.is_some()) {
         let is_client = socket.local.port() > 40_000;
         let want = if is_client { Direction::Outgoing } else { Direction::Incoming };
         assert_eq!(socket.direction, Some(want), "{socket:?}");
@@ -117,9 +117,9 @@ fn the_byte_counts_show_which_end_has_connected() {
 }
 
 #[test]
-fn connections_have_no_figures_before_linux_4_1() {
+fn connections_have_no_counters_before_linux_4_1() {
     const INFO: u16 = 2;
-    let socket = &FIGURES[..16 + SOCKET_BYTES];
+    let socket = &COUNTERS[..16 + SOCKET_BYTES];
     // Size of `struct tcp_info` in Linux 2.6, 4.0, 4.1 and 6.18.
     for (length, want) in [(104, None), (120, None), (136, Some(0x0101_0101)), (280, Some(0x0101_0101))] {
         let mut message = socket.to_vec();
@@ -129,7 +129,7 @@ fn connections_have_no_figures_before_linux_4_1() {
         message[..4].copy_from_slice(&total.to_ne_bytes());
         message[17] = 1; // established
         let (sockets, _) = parsed(&message).unwrap();
-        assert_eq!(sockets[0].figures.map(|figures| figures.rtt_micros), want, "{length} bytes");
+        assert_eq!(sockets[0].counters.map(|counters| counters.rtt_micros), want, "{length} bytes");
     }
 }
 
@@ -146,13 +146,14 @@ fn a_recorded_dump_of_udp_sockets_is_parsed() {
 fn recorded_responses_to_look_ups_are_parsed() {
     let mut responses = Vec::new();
     parse_responses(LOOK_UPS, |number, found| {
-        responses.push((number, found.map(|socket| (socket.local, socket.remote, socket.figures))));
+        responses.push((number, found.map(|socket| (socket.local, socket.remote, socket.counters))));
     })
     .unwrap();
-    let [(7, Some((local, remote, Some(figures)))), (8, None), (9, Some((listener, nobody, _)))] = responses[..] else {
+    let [(7, Some((local, remote, Some(counters)))), (8, None), (9, Some((listener, nobody, _)))] = responses[..]
+    else {
         panic!("{responses:?}");
     };
-    assert_eq!((local.port(), remote.port(), figures.sent), (40010, 8080, 1001));
+    assert_eq!((local.port(), remote.port(), counters.sent), (40010, 8080, 1001));
     assert_eq!((listener.port(), nobody.port()), (8080, 0));
     for end in 0..LOOK_UPS.len() {
         let mut part = 0;
@@ -172,7 +173,7 @@ fn a_refresh_updates_only_the_same_connections() {
         let client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
         streams.push((client, listener.accept().unwrap().0));
     }
-    dump(SocketQuery::Connections { figures: true, includes_closed: true }, NO_LIMIT, &mut sockets).unwrap();
+    dump(SocketQuery::Connections { counters: true, includes_closed: true }, NO_LIMIT, &mut sockets).unwrap();
     // An old connection of another test can still be in `TIME_WAIT` with the same local address, so compare both addresses.
     let clients: Vec<_> =
         streams.iter().map(|(client, _)| (client.local_addr().unwrap(), client.peer_addr().unwrap())).collect();
@@ -187,7 +188,7 @@ fn a_refresh_updates_only_the_same_connections() {
     another.cookie = gone.cookie.map(|cookie| SocketCookie(cookie.0.saturating_add(1)));
     sockets.extend([gone, another]);
     assert_eq!(refresh(&mut sockets), Ok(2));
-    let received: Vec<_> = sockets.iter().map(|socket| socket.figures.unwrap().received).collect();
+    let received: Vec<_> = sockets.iter().map(|socket| socket.counters.unwrap().received).collect();
     assert_eq!(received, [3000, 3000, 0, 0]);
 }
 
@@ -214,7 +215,7 @@ fn unknown_messages_and_incomplete_sockets_are_malformed() {
 
 #[test]
 fn a_truncated_dump_is_an_error_or_incomplete() {
-    for dump in [LISTENERS, CONNECTIONS, FIGURES, REFUSED] {
+    for dump in [LISTENERS, CONNECTIONS, COUNTERS, REFUSED] {
         let whole = parsed(dump).map_or(Vec::new(), |(sockets, _)| sockets);
         for end in 0..dump.len() {
             let mut part = Vec::new();
@@ -227,7 +228,7 @@ fn a_truncated_dump_is_an_error_or_incomplete() {
 
 #[test]
 fn a_damaged_dump_does_not_cause_a_panic() {
-    for dump in [LISTENERS, CONNECTIONS, FIGURES, REFUSED] {
+    for dump in [LISTENERS, CONNECTIONS, COUNTERS, REFUSED] {
         let mut dump = dump.to_vec();
         for at in 0..dump.len() {
             for mask in [0x01, 0x80, 0xff] {

@@ -114,7 +114,7 @@ mod tests {
             state: SocketState::SynSent,
             inode: 1,
             cookie: SocketCookie::new(cookie),
-            figures: None,
+            counters: None,
             direction: None,
         };
         NetnsScan {

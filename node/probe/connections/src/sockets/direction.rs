@@ -235,7 +235,7 @@ mod tests {
             state: SocketState::Listen { v6_only },
             inode: 1,
             cookie: None,
-            figures: None,
+            counters: None,
             direction: None,
         }
     }
@@ -250,7 +250,7 @@ mod tests {
             state: SocketState::Established,
             inode: 2,
             cookie: None,
-            figures: None,
+            counters: None,
             direction: None,
         }
     }

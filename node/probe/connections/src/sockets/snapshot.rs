@@ -106,7 +106,7 @@ fn end(socket: &InetSocket, direction: Direction, owners: &SocketOwners) -> Sock
         remote: socket.remote,
         owner: owner(socket, owners),
         is_open: socket.is_open(),
-        info: socket.figures,
+        info: socket.counters,
     }
 }
 
@@ -192,7 +192,7 @@ mod tests {
             state,
             inode: 1,
             cookie: None,
-            figures: None,
+            counters: None,
             direction: None,
         }
     }

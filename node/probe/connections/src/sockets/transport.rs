@@ -1,4 +1,4 @@
-//! Finds the open connections that have stalled, and counts the segments that are lost. The figures come with each reading of the sockets.
+//! Finds the open connections that have stalled, and counts the segments that are lost. The counters come with each reading of the sockets.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
@@ -12,7 +12,7 @@ use topology::model::signal::Signal;
 use crate::netns::NetnsScan;
 use crate::sock_diag::{InetSocket, SocketState};
 
-/// Segments are counted for this time after a retransmit in any namespace. So the judge also learns of the paths that lose none.
+/// Segments are counted for this time after a retransmit in any namespace. So the detector also learns of the paths that lose none.
 const COUNTED_FOR: Duration = Duration::from_secs(30);
 
 /// Maximum number of signals of each kind for one reading of a namespace.
@@ -26,7 +26,7 @@ pub(crate) struct Transport {
 }
 
 impl Transport {
-    /// The signals of the namespaces whose figures are new.
+    /// The signals of the namespaces whose counters are new.
     pub(crate) fn take(&mut self, scans: &[NetnsScan]) -> Vec<Signal> {
         let mut before = std::mem::take(&mut self.readings);
         let mut signals = Vec::new();
@@ -55,7 +55,7 @@ impl Transport {
 
 fn established(sockets: &[InetSocket]) -> impl Iterator<Item = (&InetSocket, TcpInfo)> {
     let open = sockets.iter().filter(|socket| socket.state == SocketState::Established);
-    open.filter_map(|socket| Some((socket, socket.figures?)))
+    open.filter_map(|socket| Some((socket, socket.counters?)))
 }
 
 fn all_retransmits(sockets: &[InetSocket]) -> u64 {

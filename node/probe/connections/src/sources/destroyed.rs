@@ -90,7 +90,7 @@ impl DestroyedSocketSource {
 }
 
 fn ended(connection: &DestroyedConnection, known: Option<Direction>) -> EndedConnections {
-    let DestroyedConnection { netns, local, remote, cookie, figures, .. } = *connection;
+    let DestroyedConnection { netns, local, remote, cookie, counters, .. } = *connection;
     let direction = known.unwrap_or(Direction::Outgoing);
     let (client, service) = if direction == Direction::Incoming { (remote, local) } else { (local, remote) };
     EndedConnections {
@@ -103,7 +103,7 @@ fn ended(connection: &DestroyedConnection, known: Option<Direction>) -> EndedCon
         remote: remote.ip(),
         port: service.port(),
         client_port: client.port(),
-        totals: TrafficTotals::of_one(figures),
-        rtt_micros: figures.rtt_micros,
+        totals: TrafficTotals::of_one(counters),
+        rtt_micros: counters.rtt_micros,
     }
 }

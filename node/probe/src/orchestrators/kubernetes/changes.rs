@@ -14,7 +14,7 @@ use crate::orchestrators::{OBJECTS_MAX, items, number, text};
 const VERSIONS_MAX: usize = 4 * OBJECTS_MAX;
 const BYTES_MAX: usize = 32 << 20;
 
-/// Maximum number of signals of one round, and of the fields in each. The judge has room for those of two rounds.
+/// Maximum number of signals of one round, and of the fields in each. The detector has room for those of two rounds.
 const SIGNALS_MAX: usize = 64;
 const FIELDS_MAX: usize = 3;
 

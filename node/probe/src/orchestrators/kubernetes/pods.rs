@@ -1,4 +1,4 @@
-//! The state of a pod, and what is wrong with it. Crash loops are left to the judge, which also finds them without an API server.
+//! The state of a pod, and what is wrong with it. Crash loops are left to the detector, which also finds them without an API server.
 
 use serde_json::Value;
 use topology::ClusterId;
@@ -140,7 +140,7 @@ fn what_is_wrong(json: &Value) -> Option<Finding<'_>> {
 }
 
 /// A container has ended as it does after a signal, so a probe may have killed it. Without an event about this, it is shown only if it keeps
-/// ending without an error, because the judge sees no crash then.
+/// ending without an error, because the detector sees no crash then.
 fn restarting(json: &Value) -> Option<Finding<'_>> {
     const SHORT_S: u64 = 60;
     /// The exit code of a Go program that gets a signal as process 1. A panic has it too, but usually comes before the first probe.

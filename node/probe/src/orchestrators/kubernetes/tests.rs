@@ -152,7 +152,7 @@ fn any_field_may_be_missing() {
 fn a_program_that_keeps_ending_without_an_error_is_a_trouble_until_it_has_run_for_a_minute() {
     // Its last run has ended at the age of 987 seconds.
     let mut pod = find("Pod", "crashing");
-    assert_eq!(trouble_at(&pod, 1000), None, "the judge reports crashes");
+    assert_eq!(trouble_at(&pod, 1000), None, "the detector reports crashes");
     let started = pod["status"]["containerStatuses"][0]["lastState"]["terminated"]["finishedAt"].clone();
     pod["status"]["containerStatuses"][0]["lastState"]["terminated"]["exitCode"] = 0.into();
     assert_eq!(trouble_at(&pod, 1000), Some(TroubleKind::Restarting));

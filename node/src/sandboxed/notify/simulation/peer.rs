@@ -1,4 +1,4 @@
-//! One running peer: its real parts, and the models of its judge and of its view of the mesh.
+//! One running peer: its real parts, and the models of its detector and of its view of the mesh.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -216,7 +216,7 @@ impl Peer {
         self.overlay.apply(&self.roster, &mut self.writer);
     }
 
-    /// Does the work of the probes and the judge, which know no fault until they have read their sources.
+    /// Does the work of the probes and the detector, which know no fault until they have read their sources.
     fn publish(&mut self, machine: &Machine, now: Second, expected: Expected) -> Published {
         let is_starting = now < self.ready_at;
         let sources = self.notifier.iter().map(|notifier| (notifier.source.to_string(), notifier.status())).collect();

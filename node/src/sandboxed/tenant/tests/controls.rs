@@ -14,8 +14,8 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use topology::HostId;
 
 use super::*;
-use crate::sandboxed::tests::{config, in_front};
-use crate::{CONTROL_SOCKET, Front};
+use crate::sandboxed::tests::{config, in_sandboxed};
+use crate::{CONTROL_SOCKET, SandboxedProcess};
 
 /// The response of a host without probes to an action that it allows.
 const ALLOWED: &str = "this peer does not observe its host";
@@ -30,7 +30,7 @@ struct RunningPeer {
 impl RunningPeer {
     /// Returns when the peer is connected to the service.
     async fn start(mesh: Membership, operator: Option<OperatorKey>) -> Self {
-        in_front(async || Front::enter().unwrap().run().await.unwrap());
+        in_sandboxed(async || SandboxedProcess::enter().unwrap().run().await.unwrap());
         let directory = TempDir::new().unwrap();
         let stop = CancellationToken::new();
         let mut config = config(&directory.path().join("state"), mesh);

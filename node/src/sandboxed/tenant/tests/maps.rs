@@ -17,7 +17,7 @@ use super::*;
 use crate::sandboxed::hub::{CopiedKey, Farewell, Hub, HubChannels, RevokedTokenSync};
 use crate::sandboxed::joiner::Joiner;
 use crate::sandboxed::metrics::PeerMetrics;
-use crate::shared::identity::FrontIdentity;
+use crate::shared::identity::SandboxedIdentity;
 
 const NEW_PROCESS: ProcessId = ProcessId { pid: 99_999, start: 1 };
 
@@ -36,7 +36,7 @@ impl TestPeer {
         let stop = CancellationToken::new();
         let state_dir = StateDir::create(&directory.path().join("state")).unwrap();
         let stored = Identity::open(state_dir.clone()).unwrap();
-        let identity = FrontIdentity::of(&stored, stored.peer());
+        let identity = SandboxedIdentity::of(&stored, stored.peer());
         let verifier = TokenVerifier::new(&TokenKey::new(&[1; 32], Issuer::Host("a".into())), None, Vec::new());
         let revoked_tokens = RevokedTokenSync::new(ui::RevokedTokens::default(), Arc::new(verifier.unwrap()));
         let keypair = identity.keypair();

@@ -23,7 +23,7 @@ fn a_deployment_behind_opaque_edges_is_probably_the_cause() {
 }
 
 #[test]
-fn a_problem_has_the_harm_and_the_changes_of_its_path() {
+fn a_problem_has_the_impact_and_the_changes_of_its_path() {
     let mut shop = busy_shop();
     shop.change(API, |api| api.limits = Some(Default::default()));
     shop.deploy(ADMIN);
@@ -37,11 +37,11 @@ fn a_problem_has_the_harm_and_the_changes_of_its_path() {
         ["shop/payment was replaced: image payment:1 → payment:2", "shop/api was updated: memory limit 48 MB → none"]
     );
     let last = problem.steps.last().expect("a path");
-    assert_eq!((&*last.endpoint.name, &*last.harm), ("shop/web", "fails 50 % of requests"));
+    assert_eq!((&*last.endpoint.name, &*last.impact), ("shop/web", "fails 50 % of requests"));
 }
 
 #[test]
-fn harm_from_before_a_change_does_not_make_its_problem_older() {
+fn impact_from_before_a_change_does_not_make_its_problem_older() {
     let mut shop = busy_shop();
     shop.see_api();
     shop.call(API, PAYMENT_AT, Http, fast(8, 0));
@@ -79,7 +79,7 @@ fn errors_of_a_rollback_that_have_ended_do_not_explain_the_next_outage() {
 }
 
 #[test]
-fn a_change_explains_only_harm_that_follows_at_once() {
+fn a_change_explains_only_impact_that_follows_at_once() {
     check("an old change", &["Critical api failing [web]"], |shop| {
         shop.deploy(PAYMENT);
         shop.pass(40);
@@ -194,7 +194,7 @@ fn a_deployment_explains_its_outage_for_days_and_is_forgotten_after_the_repair()
     shop.serve_outside(ADMIN, fast(8, 0));
     shop.pass(60);
     assert_eq!(shop.lines(), [""; 0]);
-    assert!(shop.judges[ADMIN.0].reports().iter().all(|report| report.changes.is_empty()));
+    assert!(shop.detectors[ADMIN.0].reports().iter().all(|report| report.changes.is_empty()));
 }
 
 #[test]

@@ -42,14 +42,14 @@ fn a_client_is_suspected_if_the_others_succeed() {
 
 #[test]
 fn a_client_whose_errors_are_hidden_proves_only_that_the_server_responds() {
-    for (harm, want) in
+    for (impact, want) in
         [(fast(4, 4), "Critical db failing [api worker]"), (after(4, 2000), "Critical worker failing-client []")]
     {
         let mut shop = Shop::new();
         shop.call(API, DB_AT, Tls, fast(4, 0));
         shop.call(WORKER, DB_AT, Postgres, fast(4, 0));
         shop.pass(80);
-        shop.call(WORKER, DB_AT, Postgres, harm);
+        shop.call(WORKER, DB_AT, Postgres, impact);
         shop.pass(60);
         assert_eq!(shop.lines(), [want]);
     }
@@ -95,7 +95,7 @@ fn the_network_is_the_cause_if_several_servers_of_a_host_get_no_packets() {
 }
 
 #[test]
-fn a_comparison_needs_the_same_port_and_no_harm_outside() {
+fn a_comparison_needs_the_same_port_and_no_impact_outside() {
     const OTHER_PORT: &str = "172.17.1.4:81";
     let mut shop = busy_shop();
     shop.serve_outside(DB, fast(4, 0));

@@ -1,4 +1,4 @@
-//! Faults of containers, runtimes and hosts, and the harm that they explain.
+//! Faults of containers, runtimes and hosts, and the impact that they explain.
 
 use super::*;
 
@@ -182,7 +182,7 @@ fn a_hosted_service_follows_dependencies_to_other_hosts() {
 }
 
 #[test]
-fn an_old_warning_does_not_explain_new_harm() {
+fn an_old_warning_does_not_explain_new_impact() {
     const SPARE: Service = Service("b", "web", 9);
     let mut shop = busy_shop();
     shop.add(SPARE);

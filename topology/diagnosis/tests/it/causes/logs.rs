@@ -28,7 +28,7 @@ fn a_log_is_read_only_a_few_times_and_opens_no_problem() {
 }
 
 #[test]
-fn the_facts_have_the_class_of_the_last_words_and_only_the_judge_has_their_text() {
+fn the_facts_have_the_class_of_the_last_words_and_only_the_detector_has_their_text() {
     let mut shop = busy_shop();
     shop.write(DB, "FATAL unknown option \"zebra\"");
     shop.lose_db(1, ExitCause::Unknown);
@@ -37,10 +37,13 @@ fn the_facts_have_the_class_of_the_last_words_and_only_the_judge_has_their_text(
     assert_eq!(problem.summary, "shop/db crashed with exit code 1: invalid configuration");
     let [log] = &problem.logs[..] else { panic!("{problem:?}") };
     assert_eq!((&*log.name, log.class), ("shop/db", Kind::InvalidConfiguration));
-    let judge = &shop.judges["a"];
-    assert!(!format!("{problem:?} {:?}", Vec::from_iter(judge.facts())).contains("zebra"));
-    let quote =
-        shop.log_judges["a"].quotes().iter().find(|quote| quote.is_called(log.container.as_str(), log.quote)).unwrap();
+    let detector = &shop.detectors["a"];
+    assert!(!format!("{problem:?} {:?}", Vec::from_iter(detector.facts())).contains("zebra"));
+    let quote = shop.log_detectors["a"]
+        .quotes()
+        .iter()
+        .find(|quote| quote.is_called(log.container.as_str(), log.quote))
+        .unwrap();
     let mut with_role = problem.clone();
     with_role.add_quotes(log, &quote.messages);
     assert_eq!(with_role.summary, "shop/db crashed with exit code 1: unknown option \"zebra\"");
@@ -50,10 +53,10 @@ fn the_facts_have_the_class_of_the_last_words_and_only_the_judge_has_their_text(
 fn a_new_error_decides_between_suspects() {
     let effect = (API, "ERROR the request to a server has timed out");
     let cases: [(&[_], _); 5] = [
-        (&[effect], ("shop/api", Basis::DeepestHarm)),
+        (&[effect], ("shop/api", Basis::DeepestImpact)),
         (&[effect, (ADMIN, "ERROR no price")], ("shop/admin", Basis::OpaqueEdge)),
         (&[effect, (PAYMENT, "ERROR no price")], ("shop/payment", Basis::OpaqueEdge)),
-        (&[(ADMIN, "ERROR no price"), (PAYMENT, "ERROR no price")], ("shop/api", Basis::DeepestHarm)),
+        (&[(ADMIN, "ERROR no price"), (PAYMENT, "ERROR no price")], ("shop/api", Basis::DeepestImpact)),
         (&[(API, "TypeError: price is not a function")], ("shop/api", Basis::OpaqueEdge)),
     ];
     for (logs, want) in cases {

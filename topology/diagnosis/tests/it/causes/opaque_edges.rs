@@ -29,7 +29,7 @@ fn of_several_opaque_servers_the_one_whose_requests_mirror_the_errors_is_the_cau
 }
 
 #[test]
-fn harm_in_front_of_several_opaque_servers_lists_the_suspects() {
+fn impact_in_front_of_several_opaque_servers_lists_the_suspects() {
     let mut shop = busy_shop();
     shop.open(API, Direction::Outgoing, ADMIN_AT);
     shop.see_api();
@@ -39,17 +39,18 @@ fn harm_in_front_of_several_opaque_servers_lists_the_suspects() {
     let problem = shop.problem();
     let summary = "shop/api fails 50 % of requests, and is probably the cause itself";
     assert_eq!((&*problem.summary, &*problem.impact), (summary, "As a result, shop/web fails 50 % of requests"));
-    assert_eq!((problem.basis, problem.suspects.len()), (Basis::DeepestHarm, 3));
+    assert_eq!((problem.basis, problem.suspects.len()), (Basis::DeepestImpact, 3));
 }
 
 #[test]
 fn the_silence_of_an_only_server_matters_only_if_its_client_waits() {
-    for (harm, want) in [(unanswered(4), "Critical db failing [worker]"), (fast(4, 4), "Critical worker failing []")] {
+    for (impact, want) in [(unanswered(4), "Critical db failing [worker]"), (fast(4, 4), "Critical worker failing []")]
+    {
         let mut shop = busy_shop();
         shop.serve_outside(WORKER, fast(4, 0));
         shop.pass(80);
         shop.call(WORKER, DB_AT, Postgres, fast(0, 0));
-        shop.serve_outside(WORKER, harm);
+        shop.serve_outside(WORKER, impact);
         shop.pass(60);
         assert_eq!(shop.lines()[0].replace("api ", ""), want);
     }
@@ -97,14 +98,14 @@ fn waits_for_a_server_outside_are_a_warning_while_its_client_does_not_fail() {
     }
 }
 
-/// The subject that gets the blame if `worker`, which calls a server over TLS, begins to harm its customers.
-fn subject_behind_worker(server: &str, harm: RequestCounts) -> String {
+/// The subject that gets the blame if `worker`, which calls a server over TLS, begins to affect its customers.
+fn subject_behind_worker(server: &str, impact: RequestCounts) -> String {
     let mut shop = busy_shop();
     shop.open(WORKER, Direction::Outgoing, server);
     shop.call(WORKER, server, Tls, fast(1, 0));
     shop.serve_outside(WORKER, fast(4, 0));
     shop.pass(120);
-    shop.serve_outside(WORKER, harm);
+    shop.serve_outside(WORKER, impact);
     shop.pass(70);
     shop.problem().subject
 }
@@ -123,15 +124,15 @@ fn requests_that_hang_wait_for_the_last_opaque_server_and_slow_ones_do_not() {
 }
 
 #[test]
-fn an_only_server_is_suspected_of_the_harm_that_its_protocol_hides() {
+fn an_only_server_is_suspected_of_the_impact_that_its_protocol_hides() {
     let cases =
         [(Postgres, fast(8, 4), "shop/worker"), (Other, fast(8, 4), "shop/db"), (Other, after(8, 5000), "shop/worker")];
-    for (protocol, harm, want) in cases {
+    for (protocol, impact, want) in cases {
         let mut shop = Shop::new();
         shop.call(WORKER, DB_AT, protocol, fast(40, 0));
         shop.serve_outside(WORKER, fast(8, 0));
         shop.pass(120);
-        shop.serve_outside(WORKER, harm);
+        shop.serve_outside(WORKER, impact);
         shop.pass(70);
         assert_eq!(shop.problem().subject, want, "{protocol:?}");
     }

@@ -1,4 +1,4 @@
-//! Causes that several harmed workloads share.
+//! Causes that several affected workloads share.
 
 use super::*;
 

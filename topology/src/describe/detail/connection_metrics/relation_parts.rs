@@ -99,7 +99,7 @@ impl TrafficAggregate {
                 counters: traffic.counters.map(|count| is_known(count.into()).then_some(count)),
             };
             let is_server = flow.key.direction == Direction::Incoming;
-            self.figures = self.figures.plus(if is_server { metrics.mirrored() } else { metrics });
+            self.totals = self.totals.plus(if is_server { metrics.mirrored() } else { metrics });
             self.is_open |= !traffic.fading;
             self.life = Some(entry.life);
             self.seen_by |= flow.evidence;

@@ -39,7 +39,7 @@ impl BothEndsMetrics {
                 &mut self.servers
             }
         };
-        *side = side.plus(account.figures());
+        *side = side.plus(account.totals());
     }
 
     fn plus(self, other: Self) -> Self {
@@ -97,7 +97,7 @@ impl SharedFlowGroups {
     }
 
     /// The sum of all groups.
-    pub(super) fn figures(&self) -> ConnectionMetrics {
+    pub(super) fn totals(&self) -> ConnectionMetrics {
         let mut pools = self.pools.clone();
         let mut total = ConnectionMetrics::default();
         // An entry is merged only into a later entry, so one pass is enough.

@@ -45,7 +45,7 @@ export interface QuotedLog extends SymptomEndpoint {
 /** One name on the way from the cause to the outermost client. */
 export interface PathStep extends SymptomEndpoint {
   /** What is wrong with it, as a sentence without its subject. Empty if it has no symptom of its own. */
-  harm: string;
+  impact: string;
 }
 
 /** Something that has happened, as a sentence without a final dot. */
@@ -110,7 +110,7 @@ export const parseParty = withId("name", (f: Fields<"SymptomEndpoint">): Symptom
 function parseStep(raw: unknown): PathStep | null {
   const f = fields<"PathStep">(raw);
   const endpoint = parseParty(f?.endpoint);
-  return endpoint && { ...endpoint, harm: shownText(f?.harm) };
+  return endpoint && { ...endpoint, impact: shownText(f?.impact) };
 }
 
 const parseChange = withId("text", (f: Fields<"ProblemChange">): ProblemEvent => ({

@@ -24,7 +24,7 @@ export interface Requests {
 }
 
 export function parseRequests(raw: unknown): Requests | null {
-  const f = fields<"RequestFigures">(raw);
+  const f = fields<"RequestMetrics">(raw);
   if (!f) return null;
   return {
     protocol: shownText(f.protocol),

@@ -11,12 +11,12 @@
 <section aria-label={problemStrings.path}>
   <h3>{problemStrings.path}</h3>
   <ol role="list">
-    {#each problem.steps as { name, harm }, i (i)}
+    {#each problem.steps as { name, impact }, i (i)}
       <li>
         {#if i > 0}<svg viewBox="0 0 32 32" aria-hidden="true"><path d="M29 16H4m6-5-6 5 6 5" /></svg>{/if}
-        <p class:cause={i === 0} class:harmed={harm !== ""}>
+        <p class:cause={i === 0} class:harmed={impact !== ""}>
           <b>{name}</b>{#if i === 0}&nbsp;· {cause}{/if}
-          <span>{harm}</span>
+          <span>{impact}</span>
         </p>
       </li>
     {/each}

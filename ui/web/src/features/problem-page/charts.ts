@@ -43,7 +43,7 @@ export async function chartsOf(problem: Problem, span: Span, signal: AbortSignal
     const stored = await loadCharts(card, { ...period, seenAt }, signal);
     return metrics.map((metric) => ({ ...stored.chartOf(metric.id), name: endpoint.name, metric }));
   };
-  const outermost = problem.steps.filter(({ harm }) => harm !== "").at(-1);
+  const outermost = problem.steps.filter(({ impact }) => impact !== "").at(-1);
   const charts = await Promise.all([load(outermost, HARM), load(problem.parties[0], USAGE)]);
   return charts.flat().filter(({ samples }) => samples.length > 0);
 }

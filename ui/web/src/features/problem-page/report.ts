@@ -54,7 +54,7 @@ export function markdownOf(problem: Problem, quotes: Readonly<Record<string, Quo
     problemStrings.period(rfc3339(sinceMs), untilMs === null ? null : untilMs - sinceMs),
     listed(
       problemStrings.path,
-      problem.steps.map(({ name, harm }) => `${name} ${harm}`.trim()),
+      problem.steps.map(({ name, impact }) => `${name} ${impact}`.trim()),
     ),
     listed(problemStrings.timeline, timelineOf(problem).map(dated)),
     listed(problemStrings.whatChanged, problem.changes.map(dated)),

@@ -323,7 +323,7 @@ fn none() -> CapabilitySet {
 }
 
 #[test]
-fn figures_of_a_quiet_namespace_are_read_once_per_interval() {
+fn counters_of_a_quiet_namespace_are_read_once_per_interval() {
     with_new_netns(
         || trio(Ipv4Addr::LOCALHOST),
         |thread, mut trio| {
@@ -343,15 +343,15 @@ fn figures_of_a_quiet_namespace_are_read_once_per_interval() {
             let changed: Vec<_> =
                 seen.iter().filter(|(_, scan)| scan.freshness != SocketDifference::Unchanged).collect();
             let [(_, changed)] = changed[..] else { panic!("{changed:?}") };
-            assert_eq!(changed.freshness, SocketDifference::Figures);
+            assert_eq!(changed.freshness, SocketDifference::Counters);
             let client = find_socket(changed, &trio.client);
-            assert_eq!(client.figures.map(|figures| figures.received), Some(4000));
+            assert_eq!(client.counters.map(|counters| counters.received), Some(4000));
         },
     );
 }
 
 #[test]
-fn without_viewers_the_figures_of_many_connections_are_read_once_a_minute() {
+fn without_viewers_the_counters_of_many_connections_are_read_once_a_minute() {
     with_new_netns(
         || {
             addresses_up();
@@ -553,7 +553,7 @@ fn a_second_reading_confirms_only_a_real_client() {
     enter_new_netns();
     let trio = trio(Ipv4Addr::LOCALHOST);
     let mut sockets = Vec::new();
-    sock_diag::dump(SocketQuery::Connections { figures: true, includes_closed: false }, 2, &mut sockets).unwrap();
+    sock_diag::dump(SocketQuery::Connections { counters: true, includes_closed: false }, 2, &mut sockets).unwrap();
     sockets.sort_by_key(|socket| socket.direction);
     let mut confirmed = || {
         sockets.iter_mut().for_each(|socket| socket.direction = Some(Direction::Outgoing));

@@ -49,7 +49,7 @@ fn scan(listeners: &[u64], connections: &[u64]) -> NetnsScan {
             state,
             inode: *inode,
             cookie: None,
-            figures: None,
+            counters: None,
             direction: None,
         }
     };

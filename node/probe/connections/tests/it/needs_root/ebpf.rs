@@ -338,7 +338,7 @@ fn the_end_of_a_listed_connection_has_the_cookie_of_its_socket() {
         let listener = listen(Ipv4Addr::LOCALHOST, 0);
         let listed = connect_to(&listener);
         let mut sockets = Vec::new();
-        let query = SocketQuery::Connections { figures: false, includes_closed: true };
+        let query = SocketQuery::Connections { counters: false, includes_closed: true };
         let extent = sock_diag::dump(query, 10, &mut sockets).expect("the kernel lists sockets");
         let cookies: BTreeSet<Option<SocketCookie>> = sockets.iter().map(|socket| socket.cookie).collect();
         assert_eq!((extent, cookies.len()), (DumpExtent::Whole, 2), "two ends, two cookies: {sockets:?}");
