@@ -14,7 +14,7 @@ use probe_base::signals::SignalQueue;
 use probe_base::{OwnFacts, SourceId, UpdateSender, schedule};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use topology::model::fact::{ChangeAction, SourceState, SourceStatus};
+use topology::model::fact::{SourceState, SourceStatus};
 use topology::model::signal::{Holder, Signal};
 
 use crate::settings::firewall::Firewall;
@@ -42,13 +42,7 @@ pub fn spawn(
         move |now: ClockReading| {
             let graph = facts.borrow().clone();
             let (mut found, other_threads_cpu_time) = files.edits(&graph, now.at);
-            let action = ChangeAction::Firewall;
-            found.extend(firewall.change().map(|detail| Signal::Changed {
-                holder: Holder::Host,
-                action,
-                detail,
-                at: None,
-            }));
+            found.extend(firewall.change().map(|detail| Signal::Changed { holder: Holder::Host, detail, at: None }));
             signals.send(found);
             let problem = files.problem(now.at);
             let state = if problem.is_some() { SourceState::Degraded } else { SourceState::Ok };

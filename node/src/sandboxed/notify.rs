@@ -2,11 +2,11 @@
 //!
 //! ```text
 //! cluster ──▶ problems ──▶ tracker ──▶ announcements ──▶ target
-//!    └──────▶ offers of the other peers ──▶ leader ──▶ status of this peer ──▶ hub
+//!    └──────▶ offers of the other peers ──▶ leader ──▶ fact of this peer ──▶ hub
 //! ```
 //!
-//! All peers with a target follow the same outages, but only the leader sends. Each target is a source in the status
-//! of its host. The other peers choose the sender by it, and a fact shows people the last message. Only this file and `delivery` read a clock.
+//! All peers with a target follow the same outages, but only the leader sends. Each peer publishes a
+//! [`fact::Notifier`] for each target, by which the others elect the leader. Only this file and `delivery` read a clock.
 
 mod announcements;
 mod delivery;
@@ -30,7 +30,7 @@ use probe::schedule::{ClockReading, read_clocks};
 use probe::{ProbeUpdate, SourceId, UpdateSender};
 use tokio::sync::watch;
 use tokio::time::sleep;
-use topology::model::fact::{self, Fact, LastMessage, SourceStatus};
+use topology::model::fact::{self, Fact, LastMessage, PageOffer, SourceState, SourceStatus};
 use topology::{Cluster, HostId};
 use ui::{Notifications, ProblemLog};
 
@@ -44,6 +44,9 @@ pub(crate) use target::Sender;
 
 /// Time between two rounds.
 const INTERVAL: Duration = Duration::from_secs(2);
+
+/// The address of this host is read in one of this many rounds.
+const ROUNDS_PER_ADDRESS: u64 = 5;
 
 /// A new peer waits for the facts of the others. If it was the sender before its restart, another peer takes over in this time.
 const START: Duration = Duration::from_secs(6);
@@ -62,16 +65,6 @@ impl NotifyConfig {
     pub(crate) fn in_mesh(&self, secret: Option<&ClusterSecret>) -> Self {
         let targets = self.targets.iter().map(|target| target.clone().in_mesh(secret.cloned())).collect();
         Self { targets, ..self.clone() }
-    }
-
-    /// A task that offers the page of this peer for the links of all senders.
-    pub(crate) fn page_offer(
-        &self,
-        files: &StateFiles,
-        updates: UpdateSender,
-    ) -> Option<impl Future<Output = ()> + use<>> {
-        let page = self.page.clone().filter(|_| !self.targets.is_empty())?;
-        Some(page.keep_offering(page::offered_since(files, read_clocks().at), updates))
     }
 
     fn link_for(&self, target: &NotifyTarget, cluster: &Cluster) -> Option<String> {
@@ -125,8 +118,12 @@ async fn run(
     updates: UpdateSender,
 ) {
     let (source, target) = (notifier.source, notifier.target.clone());
+    let offered_since = page::offered_since(&files, read_clocks().at);
     let mut published = None;
-    loop {
+    for round in 0_u64.. {
+        if round.is_multiple_of(ROUNDS_PER_ADDRESS) {
+            notifier.page = config.page.as_ref().and_then(|page| page.offer(offered_since));
+        }
         let (cluster, now) = (clusters.borrow().clone(), read_clocks());
         notifier.observe(now, &cluster, &problems.tracker());
         let link = if notifier.delivery.is_idle() { None } else { config.link_for(&target, &cluster) };
@@ -165,6 +162,7 @@ struct Notifier {
     /// A new sender waits for one round. If two peers have become the leader at once, one of them steps down in this time.
     was_sender: bool,
     delivery: Delivery,
+    page: Option<PageOffer>,
 }
 
 impl Notifier {
@@ -178,6 +176,7 @@ impl Notifier {
             role: Role::Starting,
             was_sender: false,
             delivery: Delivery::new(target, least),
+            page: None,
         }
     }
 
@@ -193,7 +192,7 @@ impl Notifier {
         }
         self.was_sender = self.role == Role::Leader;
         let name = self.source.to_string();
-        let others = offers::of_peers(cluster, &name, &self.target).filter(|(peer, _)| **peer != self.own);
+        let others = offers::of_peers(cluster, self.id, &self.target).filter(|(peer, _)| **peer != self.own);
         let others = Vec::from_iter(others);
         let (leader, offer) = offers::leader(&name, (&self.own, self.offer()), others.iter().copied());
         self.role = if *leader == self.own { Role::Leader } else { Role::Standby };
@@ -218,8 +217,22 @@ impl Notifier {
         self.was_sender && self.role == Role::Leader
     }
 
+    /// For people. Other peers read [`Self::fact`].
     fn status(&self) -> SourceStatus {
-        self.offer().status(&self.target, &self.own, self.delivery.failure.as_deref())
+        let role = match self.role {
+            Role::Leader => "sends",
+            Role::Standby => "standby",
+            Role::Starting => SourceStatus::STARTING,
+        };
+        let mode = format!("{}, {role}", self.target.kind());
+        match &self.delivery.failure {
+            Some(reason) => SourceStatus {
+                state: SourceState::Degraded,
+                mode,
+                reason: format!("cannot send a notification: {reason}"),
+            },
+            None => SourceStatus { state: SourceState::Ok, mode, reason: String::new() },
+        }
     }
 
     fn fact(&self) -> fact::Notifier {
@@ -229,6 +242,9 @@ impl Notifier {
             kind: self.target.kind().to_owned(),
             is_failing: self.delivery.failure.is_some() || last_message.as_ref().is_some_and(|it| it.error.is_some()),
             last_message,
+            proof: self.target.proof(&self.own),
+            candidacy: self.offer().published(),
+            page: self.page.clone(),
         }
     }
 

@@ -252,9 +252,6 @@ impl Peer<'_> {
             };
             self.tasks.spawn_until_stopped(heartbeat.run());
         }
-        if let Some(task) = notify.page_offer(&self.files, mesh.updates.clone()) {
-            self.tasks.spawn_until_stopped(task);
-        }
         for task in notify.tasks(&self.id, &mesh.map.cluster, problems, &mesh.updates, &self.files) {
             self.tasks.spawn_until_stopped(task);
         }

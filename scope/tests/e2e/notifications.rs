@@ -70,7 +70,7 @@ fn the_link_follows_a_new_address_of_the_host() {
     let host = lab.host("alpha");
     let (url, messages) = webhook::start((OUTSIDE, 0), SECRET);
     let peer = Peer::launch(&host, &["--notify", &url]);
-    peer.api().wait_source("page", &["ok"]);
+    wait_sender(std::slice::from_ref(&peer));
 
     host.run("ip", &["address", "add", "10.99.0.7/32", "dev", "eth0"]);
     host.run("ip", &["route", "replace", "default", "dev", "eth0", "src", "10.99.0.7"]);

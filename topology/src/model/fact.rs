@@ -7,6 +7,7 @@
 
 mod certificate;
 mod change;
+mod change_detail;
 mod container;
 mod log_note;
 mod monitoring;
@@ -30,9 +31,10 @@ use crate::model::metrics::MetricSummary;
 use crate::model::services::{NAME_BYTES_MAX, ServiceRule};
 pub use certificate::Certificate;
 pub use change::{Change, ChangeAction, Difference, Edit, SettingList};
+pub use change_detail::ChangeDetail;
 pub use container::{ContainerExit, ExitCause, ResourceLimits, SettingHashes};
 pub use log_note::LogNote;
-pub use monitoring::{LastMessage, Monitoring, Notifier, SharedChecks};
+pub use monitoring::{Candidacy, LastMessage, Monitoring, Notifier, PageOffer, SharedChecks};
 pub use object::{
     CompleteSet, Dialled, IngressRoute, Member, Object, ObjectKind, PodOwner, PodStatus, ServicePort, ServiceSpec,
     Trouble, TroubleKind, WarningEvent, WatchOffer,

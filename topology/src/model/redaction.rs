@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::fact::{
-    ChangeAction, Container, Difference, Fact, FieldChange, Image, Object, ObjectChange, ObjectKind, OmittedEntries,
-    Process, SettingList, SymptomKind, TroubleKind,
+    Container, Difference, Fact, FieldChange, Image, Object, ObjectChange, ObjectKind, OmittedEntries, Process,
+    SettingList, SymptomKind, TroubleKind,
 };
 use super::workload::programs::{PROGRAM, executable};
 
@@ -42,14 +42,11 @@ impl Redaction {
             }
             Fact::Workload(report) => {
                 for change in &mut report.changes {
-                    if self.env {
-                        change
-                            .differences
-                            .retain(|part| !matches!(part, Difference::Entries { list: SettingList::Variables, .. }));
-                    }
-                    if self.labels && change.action == ChangeAction::Replaced {
-                        change.detail.clear();
-                    }
+                    change.differences.retain(|difference| match difference {
+                        Difference::Entries { list: SettingList::Variables, .. } => !self.env,
+                        Difference::Entries { list: SettingList::Labels, .. } => !self.labels,
+                        _ => true,
+                    });
                     if let Some(ObjectChange::Edited(_, fields, _)) = change.object.as_deref_mut() {
                         fields.iter_mut().for_each(|field| self.redact_field(field));
                     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::fact::{Certificate, Change, ChangeAction, Direction, Failure, FlowOwner, Limit, Stall};
+use super::fact::{Certificate, Change, ChangeDetail, Direction, Failure, FlowOwner, Limit, Stall};
 use super::id::{ContainerId, Netns, ProcessId, Timestamp};
 use super::metrics::{RequestCounts, RequestProtocol};
 
@@ -99,10 +99,8 @@ pub enum Signal {
     Changed {
         /// The container or the host.
         holder: Holder,
-        /// The kind of change.
-        action: ChangeAction,
-        /// See [`Change::detail`](super::fact::Change::detail).
-        detail: String,
+        /// What has changed.
+        detail: ChangeDetail,
         /// Its exact time, if this is known.
         at: Option<Timestamp>,
     },

@@ -44,16 +44,11 @@ fn sources(entry: &HostEntry) -> impl Iterator<Item = ProbeSource> {
     entry.graph.status.sources.iter().map(move |(name, source)| ProbeSource {
         name: name.clone(),
         state: source.state,
-        mode: if name.starts_with("notify-") { without_hashes(&source.mode) } else { source.mode.clone() },
+        mode: source.mode.clone(),
         reason: source.reason.clone(),
         cpu_percent: newest.and_then(|block| block.cost(name)),
         lost: newest.and_then(|block| block.lost(name)),
     })
-}
-
-/// The mode of a notification target for people. Peers publish `ntfy HASH, sends HASH`, and use the hashes to choose the sender.
-fn without_hashes(mode: &str) -> String {
-    Vec::from_iter(mode.split(',').filter_map(|part| part.split_whitespace().next())).join(", ")
 }
 
 /// Reports service rules of a host that are not used. This entry comes from the local peer and not from the host, because each peer

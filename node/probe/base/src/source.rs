@@ -47,8 +47,6 @@ pub enum SourceId {
     Notify(u32),
     /// The regular calls to an external monitor. It has only a status.
     Heartbeat,
-    /// The page that this host offers for the links in notifications. It has only a status.
-    Page,
     /// podman of the user with this id, without root permissions.
     UserPodman(u32),
     /// Docker of the user with this id, without root permissions.
@@ -104,7 +102,6 @@ impl fmt::Display for SourceId {
             Self::Swarm => "swarm",
             Self::SwarmObjects => "swarm-objects",
             Self::Heartbeat => "heartbeat",
-            Self::Page => "page",
             Self::Notify(target) => return write!(f, "notify-{target:08x}"),
             Self::UserPodman(user) => return write!(f, "podman-{user}"),
             Self::UserDocker(user) => return write!(f, "docker-{user}"),

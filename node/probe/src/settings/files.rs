@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use probe_base::kernel_file;
 use topology::Timestamp;
-use topology::model::fact::{ChangeAction, Container};
+use topology::model::fact::{ChangeDetail, Container};
 use topology::model::graph::HostGraph;
 use topology::model::signal::{Holder, Signal};
 use topology::model::workload::{Workload, is_sandbox, labels};
@@ -138,18 +138,12 @@ impl ConfigurationFiles {
             let (container, first, at) = &edits[0];
             let object =
                 roots(graph, container).iter().filter(|root| first.starts_with(&root.inside)).find_map(Root::object);
-            let place = object.map(|kind| format!(" in its {kind}")).unwrap_or_default();
-            let detail = match edits.len() - 1 {
-                0 => format!("{} was edited{place}", first.display()),
-                1 => format!("{} and another file were edited{place}", first.display()),
-                more => format!("{} and {more} more files were edited{place}", first.display()),
+            let detail = ChangeDetail::FilesEdited {
+                first: first.display().to_string(),
+                more: edits.len() - 1,
+                object: object.map(str::to_owned),
             };
-            Signal::Changed {
-                holder: Holder::Container(container.id.clone()),
-                action: ChangeAction::Edited,
-                detail,
-                at: *at,
-            }
+            Signal::Changed { holder: Holder::Container(container.id.clone()), detail, at: *at }
         });
         (signals.collect(), listings.cpu_time)
     }

@@ -11,6 +11,7 @@ use connections::netlink::{HEADER_BYTES, MalformedPayload, attributes};
 use netlink_packet_core::{NLM_F_DUMP, NLM_F_REQUEST};
 use netlink_sys::protocols::NETLINK_NETFILTER;
 use probe_base::kernel_file;
+use topology::model::fact::ChangeDetail;
 
 const NFT_MSG_GETCHAIN: u16 = 10 << 8 | 4;
 const NFTA_CHAIN_TABLE: u16 = 1;
@@ -68,16 +69,16 @@ impl Firewall {
         Self { ip_forward: proc_root.join("sys/net/ipv4/ip_forward"), last: None }
     }
 
-    /// A harmful change since the last call, as a clause for people.
-    pub(crate) fn change(&mut self) -> Option<String> {
+    /// A harmful change since the last call.
+    pub(crate) fn change(&mut self) -> Option<ChangeDetail> {
         let old = self.last.replace(self.read()?)?;
         let new = self.last.as_ref()?;
         if let Some((_, runtime)) = old.runtimes.difference(&new.runtimes).next() {
-            Some(format!("the firewall rules of {runtime} were removed"))
+            Some(ChangeDetail::RulesRemoved((*runtime).to_owned()))
         } else if !new.denying.is_subset(&old.denying) {
-            Some("its firewall began to drop forwarded packets".to_owned())
+            Some(ChangeDetail::ForwardedPacketsDropped)
         } else {
-            (old.is_forwarding && !new.is_forwarding).then(|| "net.ipv4.ip_forward was set to 0".to_owned())
+            (old.is_forwarding && !new.is_forwarding).then_some(ChangeDetail::ForwardingDisabled)
         }
     }
 

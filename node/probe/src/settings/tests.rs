@@ -122,7 +122,7 @@ impl Host {
     /// The texts of the edits that a round notices.
     fn round(&mut self) -> Vec<String> {
         let graph = self.writer.cluster().host(&HostId::new("alpha").unwrap()).unwrap().graph.clone();
-        let detail = |signal| if let Signal::Changed { detail, .. } = signal { Some(detail) } else { None };
+        let detail = |signal| if let Signal::Changed { detail, .. } = signal { Some(detail.to_string()) } else { None };
         self.files.edits(&graph, Timestamp(0)).0.into_iter().filter_map(detail).collect()
     }
 }

@@ -84,15 +84,15 @@ impl NotifyTarget {
         short_hash(&format!("{} {}", self.text_without_password(), least == Severity::Warning))
     }
 
-    /// The format, with 64 bits that only somebody who knows the URL can compute, and that are valid only for one peer. They cover a
+    /// 64 bits that only somebody who knows the URL can compute, and that are valid only for one peer. They cover a
     /// password only together with the secret of the mesh, which viewers lack.
-    pub(super) fn proven_kind(&self, peer: &HostId) -> String {
+    pub(super) fn proof(&self, peer: &HostId) -> u64 {
         let text = match self.proof_key.as_ref().filter(|_| self.secret_url().password().is_some()) {
             Some(secret) => format!("{} {}", secret.reveal(), self.secret_text()),
             None => self.text_without_password(),
         };
         let hash = Sha256::digest(format!("offer of {peer} for {text}"));
-        format!("{} {:016x}", self.kind(), u64::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes")))
+        u64::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes"))
     }
 
     pub(super) fn needs_refresh(&self) -> bool {

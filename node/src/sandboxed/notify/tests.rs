@@ -3,7 +3,7 @@
 use diagnosis::{Basis, Kind, Moment, Problem, Silence, Silences};
 use serde_json::{Value, json};
 use topology::cluster::ClusterWriter;
-use topology::model::fact::{Fact, Host, ProbeStatus, SymptomEndpoint};
+use topology::model::fact::{Fact, Host, SymptomEndpoint};
 use topology::model::graph::FactChange;
 use topology::{HostLiveness, Timestamp};
 
@@ -108,8 +108,7 @@ impl Peers {
                     );
                     peer.delivery.sent(self.now.clock, &message, result);
                 }
-                let sources = [(peer.source.to_string(), peer.status())].into();
-                self.writer.apply(&peer.own, [FactChange::put(Fact::Status(ProbeStatus::of(sources)))]);
+                self.writer.apply(&peer.own, [FactChange::put(Fact::Notifier(peer.fact()))]);
             }
         }
         received.join(" ")
@@ -279,11 +278,10 @@ fn a_single_peer_that_restarts_repeats_and_loses_nothing() {
 fn a_member_that_does_not_know_the_url_cannot_become_the_leader() {
     let mut peers = Peers::of_webhook();
     let sender = &peers.running.iter().find(|peer| peer.is_leader()).unwrap().notifier;
-    let sources: std::collections::BTreeMap<_, _> = [(sender.source.to_string(), sender.status())].into();
+    let offer = Fact::Notifier(sender.fact());
     // One of so many copies of the sender's offer has a better rank.
     for number in 0..100 {
-        let status = Fact::Status(ProbeStatus::of(sources.clone()));
-        peers.writer.apply(&host(&format!("impostor{number}")), [FactChange::put(status)]);
+        peers.writer.apply(&host(&format!("impostor{number}")), [FactChange::put(offer.clone())]);
     }
     assert_eq!(peers.run(20, &[db()]), "+db");
 }
@@ -442,12 +440,12 @@ fn each_format_has_the_beginning_and_the_end() {
 }
 
 #[test]
-fn only_members_with_the_secret_can_test_a_password_against_the_status() {
+fn only_members_with_the_secret_can_test_a_password_against_the_proof() {
     let secret = crate::secret::OperatorKey::generate().unwrap().join_secret().clone();
     let published = |password: &str, secret: Option<&ClusterSecret>| {
         let url = format!("smtp://ada:{password}@mail.test?from=a@mail.test&to=b@mail.test");
         let target = url.parse::<NotifyTarget>().unwrap().in_mesh(secret.cloned());
-        (target.id(Severity::Critical), target.proven_kind(&HostId::new("a").unwrap()))
+        (target.id(Severity::Critical), target.proof(&HostId::new("a").unwrap()))
     };
     assert_eq!(published("right", None), published("wrong", None));
     assert_ne!(published("right", Some(&secret)), published("wrong", Some(&secret)));
@@ -466,10 +464,9 @@ fn all_senders_link_to_the_oldest_live_page_of_a_host_that_knows_the_target() {
         ("z", "z", true, 30_000, "z"),
     ];
     for (name, proven, is_public, since, want) in steps {
-        let offer = Offer { role: Role::Standby, is_failing: false, digest: 0 }.status(&target, &host(proven), None);
-        let page = page::offer(&format!("https://{name}/"), is_public, Timestamp(since));
-        let sources = [("notify-1".to_owned(), offer), ("page".to_owned(), page)].into();
-        writer.apply(&host(name), [FactChange::put(Fact::Status(ProbeStatus::of(sources)))]);
+        let mut notifier = Notifier::new(host(proven), &target, Severity::Critical, Instant::now());
+        notifier.page = Some(PageOffer { url: format!("https://{name}/"), is_public, since: Timestamp(since) });
+        writer.apply(&host(name), [FactChange::put(Fact::Notifier(notifier.fact()))]);
         assert_eq!(page::chosen(&writer.cluster(), &target), Some(format!("https://{want}/")), "after {name}");
     }
     writer.set_life(&host("z"), HostLiveness::Gone { since: Timestamp(0) });

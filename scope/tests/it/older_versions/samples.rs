@@ -6,12 +6,12 @@ use std::mem::discriminant;
 use diagnosis::{Basis, KindClass, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity, Silence};
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{
-    Anomaly, Certificate, Change, ChangeAction, CheckFailure, CompleteSet, ContainerExit, ContainerHealth, Degradation,
-    Dependency, Difference, Edit, ExitCause, Expected, Fact, FailingEdge, Failure, IngressRoute, InterfaceAddress,
-    LabelSilence, LastMessage, Limit, LogNote, Member, Monitoring, Mount, Namespace, Notifier, Object, ObjectKind,
-    PodStatus, ProbeStatus, Protocol, RemoteName, ServicePort, ServiceSpec, SettingList, SharedChecks, Site,
-    SiteSource, SiteState, SourceState, SourceStatus, Stall, Symptom, SymptomEndpoint, SymptomKind, Traffic, Trouble,
-    TroubleKind, UnixListener, Visibility, WatchOffer, WorkloadReport, Worse,
+    Anomaly, Candidacy, Certificate, Change, ChangeAction, ChangeDetail, CheckFailure, CompleteSet, ContainerExit,
+    ContainerHealth, Degradation, Dependency, Difference, Edit, ExitCause, Expected, Fact, FailingEdge, Failure,
+    IngressRoute, InterfaceAddress, LabelSilence, LastMessage, Limit, LogNote, Member, Monitoring, Mount, Namespace,
+    Notifier, Object, ObjectKind, PageOffer, PodStatus, ProbeStatus, Protocol, RemoteName, ServicePort, ServiceSpec,
+    SettingList, SharedChecks, Site, SiteSource, SiteState, SourceState, SourceStatus, Stall, Symptom, SymptomEndpoint,
+    SymptomKind, Traffic, Trouble, TroubleKind, UnixListener, Visibility, WatchOffer, WorkloadReport, Worse,
 };
 use topology::model::kind::Kind;
 use topology::model::metrics::{ErrorCode, MetricSummary, RequestProtocol};
@@ -60,6 +60,13 @@ pub(super) fn sample() -> Vec<Fact> {
             kind: "ntfy".to_owned(),
             is_failing: true,
             last_message: Some(LastMessage { at: Timestamp(1), error: Some("status 500".to_owned()) }),
+            proof: 9,
+            candidacy: Some(Candidacy { is_leader: true, is_failing: true, digest: 3 }),
+            page: Some(PageOffer {
+                url: "https://scope.example.org/".to_owned(),
+                is_public: true,
+                since: Timestamp(1),
+            }),
         }),
         Fact::Workload(workload_report()),
         Fact::Services(vec![ServiceRule {
@@ -324,7 +331,10 @@ fn workload_report() -> WorkloadReport {
         subject: endpoint("shop/api"),
         servers: states.map(dependency).into(),
         ports_serving_outside: vec![443],
-        changes: vec![Change::new(Timestamp(1), ChangeAction::Replaced, differences)],
+        changes: vec![
+            Change::new(Timestamp(1), ChangeAction::Replaced, differences),
+            Change::of_detail(Timestamp(2), ChangeDetail::NewClient("shop/web".to_owned())),
+        ],
         pending: vec![Symptom::new(0, endpoint("shop/api"), SymptomKind::Paused, Timestamp(1))],
     }
 }

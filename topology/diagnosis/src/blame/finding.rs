@@ -110,7 +110,7 @@ impl Finding {
                 Statement::new(Kind::Stopped, "does not run")
             }
             Some(replica) if let Some(boot) = replica.ending_boot() => {
-                let predicate = format!("did not come back after {}: check its restart policy", boot.detail);
+                let predicate = format!("did not come back after {}: check its restart policy", boot.clause());
                 Statement::new(Kind::Stopped, predicate)
             }
             _ => Statement::of_absence(replica.map(|replica| replica.container)),

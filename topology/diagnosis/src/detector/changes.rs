@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use topology::changes::{ChangeDetector, Comparison};
-use topology::model::fact::{Change, ChangeAction, Container, Difference, SymptomEndpoint, WorkloadReport};
+use topology::model::fact::{
+    Change, ChangeAction, ChangeDetail, Container, Difference, SymptomEndpoint, WorkloadReport,
+};
 use topology::model::graph::{FactMap, HostGraph};
 use topology::model::signal::Signal;
 use topology::model::workload::is_job;
@@ -48,10 +50,10 @@ impl Changes {
                     change.clone(),
                 );
             }
-            if let Signal::Changed { holder, action, detail, at } = signal
+            if let Signal::Changed { holder, detail, at } = signal
                 && let Some(subject) = endpoint::of_holder(graph, holder)
             {
-                self.note(subject, at.map_or(now.at, |at| at.min(now.at)), *action, detail.clone());
+                self.note(subject, at.map_or(now.at, |at| at.min(now.at)), detail.clone());
                 self.compared = FactMap::default();
             }
         }
@@ -100,8 +102,8 @@ impl Changes {
     }
 
     /// Adds a change that is not about the settings of a container.
-    pub(super) fn note(&mut self, subject: SymptomEndpoint, at: Timestamp, action: ChangeAction, detail: String) {
-        self.add(subject, Change { detail, ..Change::new(at, action, Vec::new()) });
+    pub(super) fn note(&mut self, subject: SymptomEndpoint, at: Timestamp, detail: ChangeDetail) {
+        self.add(subject, Change::of_detail(at, detail));
     }
 
     /// The workloads of a whole cluster must leave room for those of this host, so the one with the oldest change is forgotten.
@@ -144,7 +146,7 @@ impl Changes {
         let edit = changes.iter().rfind(|change| change.action == ChangeAction::Edited)?;
         let is_unread = edit.at < at && !changes.iter().any(|later| later.at > edit.at && later.detail == edit.detail);
         let detail = is_unread.then(|| edit.detail.clone())?;
-        self.note(subject, at, ChangeAction::Restarted, detail);
+        self.add(subject, Change { detail, ..Change::new(at, ChangeAction::Restarted, Vec::new()) });
         Some(())
     }
 
@@ -153,15 +155,15 @@ impl Changes {
         let booted_at = graph.host.booted_at;
         let daemons = graph.processes.values().filter(|it| it.name == "dockerd" && it.netns == graph.host.netns);
         let (at, detail) = match daemons.map(|daemon| daemon.id.started_at(booted_at)).max() {
-            Some(at) if booted_at.seconds_until(at) > 3 * STABLE.as_secs() => (at, "Docker restarted"),
-            _ => (booted_at, "the host rebooted"),
+            Some(at) if booted_at.seconds_until(at) > 3 * STABLE.as_secs() => (at, ChangeDetail::DockerRestarted),
+            _ => (booted_at, ChangeDetail::HostRebooted),
         };
         // These times move a little with the clock.
         let is_it = |old: &Change| old.action == ChangeAction::Booted && old.at.seconds_until(at) < STABLE.as_secs();
         let is_known = self.all.get(graph.name()).is_some_and(|(_, changes)| changes.iter().any(is_it));
         let is_first_start = graph.containers.values().all(|it| it.id.is_host_workload() || it.created_at >= at);
         if !is_known && (at == booted_at || !is_first_start) {
-            self.note(SymptomEndpoint::of_host(graph), at, ChangeAction::Booted, detail.to_owned());
+            self.note(SymptomEndpoint::of_host(graph), at, detail);
         }
     }
 }

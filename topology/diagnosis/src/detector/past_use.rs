@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use topology::cluster::resolve::Edge;
-use topology::model::fact::{ChangeAction, Direction, Flow, Protocol, Symptom, SymptomEndpoint};
+use topology::model::fact::{ChangeDetail, Direction, Flow, Protocol, Symptom, SymptomEndpoint};
 use topology::model::graph::HostGraph;
 use topology::{Endpoint, Netns};
 
@@ -133,8 +133,8 @@ impl PastUse {
         if !self.destinations.get(&key).is_some_and(|known| known.is_used_by(&client.name))
             && let Some(old) = self.namesake(&client, &server, &names)
         {
-            let detail = format!("it began to call {} instead of {old}", server.name);
-            changes.note(client.clone(), round.now.at, ChangeAction::Rerouted, detail);
+            let detail = ChangeDetail::OtherServer { old: old.to_string(), new: server.name.clone() };
+            changes.note(client.clone(), round.now.at, detail);
         }
         // A runtime gives the address of a stopped container to the next one.
         let is_former = |old: &Known| {

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use topology::model::fact::{Change, ChangeAction, Degradation, Direction, SymptomEndpoint, SymptomKind};
+use topology::model::fact::{ChangeDetail, Degradation, Direction, SymptomEndpoint, SymptomKind};
 use topology::model::metrics::{RequestCounts, RequestProtocol};
 
 use super::changes::Changes;
@@ -161,11 +161,13 @@ impl Requests {
                     && clients.insert(&key.other);
                 let has_multiplied = call.load >= (SPIKE_FACTOR * call.peak).max(all).max(SPIKE_MIN);
                 if let Some(server) = call.replicas.keys().next().filter(|_| is_known && (is_new || has_multiplied)) {
-                    let detail = match is_new {
-                        true => [client, Change::NEW_CLIENT].concat(),
-                        false => format!("requests from {client} spiked to {rate:.0}/s"),
+                    let client = client.to_owned();
+                    let detail = if is_new {
+                        ChangeDetail::NewClient(client)
+                    } else {
+                        ChangeDetail::RequestSpike { client, rate: rate.round() as u32 }
                     };
-                    changes.note(server.clone(), now.at, ChangeAction::Load, detail);
+                    changes.note(server.clone(), now.at, detail);
                 }
                 let decay = 0.5_f64.powf(timing.burst.div_duration_f64(PEAK_HALVED));
                 call.peak = std::mem::take(&mut call.load).max(call.peak * decay);

@@ -12,7 +12,7 @@ use std::net::Ipv4Addr;
 use diagnosis::{Basis, KindClass, Severity};
 use topology::FactKey;
 use topology::model::fact::{
-    ChangeAction, ContainerExit, ContainerHealth, ContainerState, Direction, ExitCause, Fact, Failure, Limit,
+    ChangeDetail, ContainerExit, ContainerHealth, ContainerState, Direction, ExitCause, Fact, Failure, Limit,
     ProbeStatus, SourceState, SourceStatus,
 };
 use topology::model::graph::FactChange;
@@ -63,8 +63,8 @@ impl Shop {
     }
 
     /// A probe reports a change once.
-    fn report_change(&mut self, holder: Holder, action: ChangeAction, detail: &str) {
-        self.signals.push(("a", Signal::Changed { holder, action, detail: detail.to_owned(), at: None }));
+    fn report_change(&mut self, holder: Holder, detail: ChangeDetail) {
+        self.signals.push(("a", Signal::Changed { holder, detail, at: None }));
         self.pass(2);
         self.signals.pop();
     }
@@ -87,4 +87,8 @@ impl Shop {
             container.started_at = Some(at);
         });
     }
+}
+
+fn edit_of(path: &str) -> ChangeDetail {
+    ChangeDetail::FilesEdited { first: path.to_owned(), more: 0, object: None }
 }

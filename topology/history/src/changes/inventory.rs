@@ -17,7 +17,7 @@ use topology::changes::{
     ChangeDetector, ChangeKind, Comparison, End, Event, EventLog as _, KnownContainer, START_DURATION,
 };
 use topology::cluster::HostEntry;
-use topology::model::fact::{Change, ChangeAction, SourceState};
+use topology::model::fact::{ChangeAction, ChangeDetail, SourceState};
 use topology::model::graph::HostGraph;
 use topology::model::workload::Workload;
 use topology::{Cluster, ContainerId, Moment, Timestamp};
@@ -147,7 +147,7 @@ impl Inventory {
                 let kind = match change.action {
                     _ if change.object.is_some() => ChangeKind::ObjectChanged,
                     // It is listed as a new connection.
-                    ChangeAction::Load if change.detail.ends_with(Change::NEW_CLIENT) => continue,
+                    ChangeAction::Load if matches!(change.detail, Some(ChangeDetail::NewClient(_))) => continue,
                     ChangeAction::Edited => ChangeKind::ConfigurationEdited,
                     ChangeAction::Load | ChangeAction::Rerouted => ChangeKind::TrafficChanged,
                     ChangeAction::Booted | ChangeAction::Firewall => ChangeKind::HostChanged,

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ObjectChange, ResourceLimits};
+use super::{ChangeDetail, ObjectChange, ResourceLimits};
 use crate::model::id::{ImageId, Timestamp};
 use crate::model::units::whole_size;
 
@@ -18,10 +18,9 @@ pub struct Change {
     /// The most important one is first. Empty if the settings are the same, or unknown.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub differences: Vec<Difference>,
-    /// Anything else, as a clause for people: `/etc/nginx/nginx.conf was edited`. It is text because 0.3.0 cannot read a report with an
-    /// unknown kind of difference.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub detail: String,
+    /// What has changed, if it is no setting of a container.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub detail: Option<ChangeDetail>,
     /// The change of a Kubernetes object that concerns the workload. The watcher of the cluster reports it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub object: Option<Box<ObjectChange>>,
@@ -51,17 +50,16 @@ pub enum ChangeAction {
 }
 
 impl Change {
-    /// Follows the name of a new client in [`Self::detail`].
-    pub const NEW_CLIENT: &str = " began to call it";
-
     /// A change of the settings of a container.
     #[must_use]
-    pub fn new(at: Timestamp, action: ChangeAction, mut differences: Vec<Difference>) -> Self {
-        let is_text = |it: &mut Difference| {
-            matches!(it, Difference::HealthCheck | Difference::Entries { list: SettingList::Labels, .. })
-        };
-        let detail = Vec::from_iter(differences.extract_if(.., is_text).map(|it| it.clause())).join(", and ");
-        Self { at, action, differences, detail, object: None }
+    pub fn new(at: Timestamp, action: ChangeAction, differences: Vec<Difference>) -> Self {
+        Self { at, action, differences, detail: None, object: None }
+    }
+
+    /// A change outside the settings of a container.
+    #[must_use]
+    pub fn of_detail(at: Timestamp, detail: ChangeDetail) -> Self {
+        Self { at, action: detail.action(), differences: Vec::new(), detail: Some(detail), object: None }
     }
 
     /// Whether it says what is different now. A restart does not.
@@ -79,7 +77,8 @@ impl Change {
     /// Its differences and its detail: `image api:1.0 → api:1.1; command changed`.
     #[must_use]
     pub fn parts(&self) -> String {
-        let parts = self.differences.iter().map(Difference::to_string).chain([self.detail.clone()]);
+        let parts =
+            self.differences.iter().map(Difference::to_string).chain(self.detail.iter().map(ChangeDetail::to_string));
         Vec::from_iter(parts.filter(|part| !part.is_empty())).join("; ")
     }
 
@@ -100,10 +99,10 @@ impl Change {
     /// Its most important part, as it follows the word "since": `it changed from api:1.0 to api:1.1`.
     #[must_use]
     pub fn clause(&self) -> String {
-        match self.differences.first() {
-            Some(difference) => difference.clause(),
-            None if self.detail.is_empty() => self.sentence("it"),
-            None => self.detail.clone(),
+        match (self.differences.first(), &self.detail) {
+            (Some(difference), _) => difference.clause(),
+            (None, Some(detail)) => detail.to_string(),
+            (None, None) => self.sentence("it"),
         }
     }
 }
@@ -118,7 +117,7 @@ pub enum Difference {
     ImageId(String, ImageId, ImageId),
     /// The program or its arguments.
     Command,
-    /// The health check. Facts have it only in [`Change::detail`].
+    /// The health check.
     HealthCheck,
     /// The old and the new limits.
     Limits(Box<[ResourceLimits; 2]>),
@@ -143,7 +142,7 @@ pub enum SettingList {
     Variables,
     Mounts,
     Networks,
-    /// The labels that route traffic. Facts have them only in [`Change::detail`].
+    /// The labels that route traffic.
     Labels,
 }
 

@@ -46,6 +46,34 @@ pub struct Notifier {
     pub is_failing: bool,
     /// `None` if this run of the peer has sent nothing.
     pub last_message: Option<LastMessage>,
+    /// Shows that this host knows the URL, and is valid only for this host. The two fields below count only if it is right.
+    pub proof: u64,
+    /// Its part in the election of the sender. `None` while the peer starts.
+    pub candidacy: Option<Candidacy>,
+    /// The page that this host offers for the links in messages.
+    pub page: Option<PageOffer>,
+}
+
+/// The state of a [`Notifier`] in the election of the one host that sends to its target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Candidacy {
+    /// Whether it is the sender.
+    pub is_leader: bool,
+    /// Whether it cannot deliver a message that is due.
+    pub is_failing: bool,
+    /// A hash of the problems that the target knows as open. 0 on a standby.
+    pub digest: u32,
+}
+
+/// The address of the page of a host.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PageOffer {
+    /// Its URL.
+    pub url: String,
+    /// Whether the URL is from `--public-url`. Otherwise the host has guessed it.
+    pub is_public: bool,
+    /// When the host has first offered a page.
+    pub since: Timestamp,
 }
 
 /// The result of the last message of a [`Notifier`].
@@ -89,6 +117,7 @@ impl Notifier {
     /// Limits the texts of another host.
     pub(crate) fn bounded(mut self) -> Self {
         text::limit(&mut self.kind);
+        self.page.iter_mut().for_each(|page| text::limit(&mut page.url));
         self.last_message.iter_mut().flat_map(|last| &mut last.error).for_each(text::limit);
         self
     }

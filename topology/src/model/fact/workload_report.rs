@@ -119,7 +119,7 @@ impl WorkloadReport {
         self.ports_serving_outside.truncate(Self::SERVERS_MAX);
         self.changes.truncate(Self::CHANGES_MAX);
         self.changes.iter_mut().for_each(|change| change.differences.truncate(DIFFERENCES_MAX));
-        self.changes.iter_mut().for_each(|change| text::limit(&mut change.detail));
+        self.changes.iter_mut().filter_map(|change| change.detail.as_mut()).for_each(super::ChangeDetail::limit);
         self.pending = self.pending.into_iter().take(Self::PENDING_MAX).map(Symptom::bounded).collect();
         self.certificates.truncate(Certificate::PER_WORKLOAD_MAX);
         self.certificates.iter_mut().for_each(|certificate| text::limit(&mut certificate.name));

@@ -219,12 +219,12 @@ impl Peer {
     /// Does the work of the probes and the detector, which know no fault until they have read their sources.
     fn publish(&mut self, machine: &Machine, now: Second, expected: Expected) -> Published {
         let is_starting = now < self.ready_at;
-        let sources = self.notifier.iter().map(|notifier| (notifier.source.to_string(), notifier.status())).collect();
         let mut facts = vec![
             Fact::Expected(expected),
             Fact::Host(Host { name: machine.name.clone(), ..Host::default() }),
-            Fact::Status(ProbeStatus { is_starting, ..ProbeStatus::of(sources) }),
+            Fact::Status(ProbeStatus { is_starting, ..ProbeStatus::default() }),
         ];
+        facts.extend(self.notifier.iter().map(|notifier| Fact::Notifier(notifier.fact())));
         if !is_starting {
             let id = ContainerId::new(&machine.name).unwrap();
             let subject = SymptomEndpoint {

@@ -201,7 +201,7 @@ fn a_deployment_explains_its_outage_for_days_and_is_forgotten_after_the_repair()
 fn an_edit_counts_for_some_minutes_and_again_with_the_next_start() {
     for (seconds, restarts, is_blamed) in [(120, false, true), (1200, false, false), (1200, true, true)] {
         let mut shop = busy_shop();
-        shop.report_change(Holder::Container(WEB.container().id), ChangeAction::Edited, "/web.conf was edited");
+        shop.report_change(Holder::Container(WEB.container().id), edit_of("/web.conf"));
         shop.pass(seconds);
         let at = shop.now.at;
         shop.change(WEB, |web| web.started_at = web.started_at.max(restarts.then_some(at)));
@@ -240,8 +240,8 @@ fn an_old_edit_explains_nothing_if_several_workloads_mount_the_file() {
         let at = Some(shop.now.at);
         for service in mounting {
             let holder = Holder::Container(service.container().id);
-            let detail = "/etc/shop.yml was edited".to_owned();
-            shop.signals.push(("a", Signal::Changed { holder, action: ChangeAction::Edited, detail, at }));
+            let detail = edit_of("/etc/shop.yml");
+            shop.signals.push(("a", Signal::Changed { holder, detail, at }));
             shop.pass(2);
             shop.signals.pop();
         }

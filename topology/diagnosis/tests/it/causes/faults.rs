@@ -297,7 +297,7 @@ fn a_dead_server_explains_a_client_that_knows_it_by_an_alias() {
 #[test]
 fn servers_have_two_minutes_to_start_after_a_reboot() {
     let mut shop = Shop::new();
-    shop.report_change(Holder::Host, ChangeAction::Booted, "the host rebooted");
+    shop.report_change(Holder::Host, ChangeDetail::HostRebooted);
     let at = shop.now.at;
     shop.change(DB, |db| db.started_at = Some(at));
     shop.fail(API, [DB_AT; 2], Failure::Refused);

@@ -44,7 +44,7 @@ fn lost_packets_are_blamed_on_the_smallest_part_that_explains_all() {
         (|shop| cut(shop, [(API, PAYMENT_AT), (API, DB_AT)]), "shop/api"),
         (
             |shop| {
-                shop.report_change(Holder::Host, ChangeAction::Firewall, "its rules were removed");
+                shop.report_change(Holder::Host, ChangeDetail::RulesRemoved("Docker".to_owned()));
                 shop.pass(120);
                 cut(shop, [(API, PAYMENT_AT), (API, DB_AT)]);
             },
