@@ -1,4 +1,5 @@
-//! The one detector for changes of containers. The history lists all its events, and the diagnosis takes those that somebody has caused.
+//! Detects changes of containers, for both the history and the diagnosis. The history lists all of them, and the diagnosis uses those that
+//! somebody has caused.
 
 mod detector;
 mod differences;

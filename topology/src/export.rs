@@ -1,3 +1,3 @@
-//! The map as a document.
+//! Exports the map as a JSON document.
 
 pub mod report;

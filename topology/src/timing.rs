@@ -1,4 +1,4 @@
-//! The holds, lifetimes and intervals that tests of real peers must wait for.
+//! The delays, lifetimes and intervals of a peer. Tests with real peers shorten them.
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! The web server of the hosted service, which shows the maps of many tenants on one port.
 //!
 //! ```text
-//! port ─▶ Front ─▶ the caller's router ─▶ Front::admit ─┬─ no token ──────────────▶ the files of the page
-//!                  finds the tenant                     └─ token of this tenant ──▶ TenantSite: the routes of a peer
+//! port ─▶ Gateway ─▶ the caller's router ─▶ Gateway::admit ─┬─ no token ──────────────▶ the files of the page
+//!                    finds the tenant                       └─ token of this tenant ──▶ TenantSite: the routes of a peer
 //! ```
 //!
 //! Each [`TenantSite`] has the whole state of a server for itself: cluster, caches, live views and limits. The [`Gateway`] has no

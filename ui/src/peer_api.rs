@@ -1,4 +1,4 @@
-//! Responds to the requests that other peers send by themselves. [`rpc`] is the client, and creates the bodies.
+//! Serves the requests that other peers send on their own behalf, for example for metrics. [`rpc`] is the client, and creates the bodies.
 
 pub(crate) mod routes;
 

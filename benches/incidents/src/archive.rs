@@ -1,4 +1,4 @@
-//! Answers the requests of a detector for logs from all lines that a recording has, so that the detector can ask at other times than in the lab.
+//! Serves a detector's log requests from all log lines of a recording, so that a replay can read logs at other times than the lab did.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

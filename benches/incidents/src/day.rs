@@ -1,5 +1,5 @@
-//! Lets a recorded outage go on for a day. Nobody repairs it, its visitors give up, and all peers restart once, after a minute
-//! without a round.
+//! Extends a recorded outage to a whole day. Nobody repairs it, its visitors give up, and all peers restart once, with a minute of
+//! downtime.
 
 use std::process::ExitCode;
 

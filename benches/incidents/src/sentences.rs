@@ -1,4 +1,4 @@
-//! Keeps one sentence of each kind and basis in a snapshot, so that a reviewer can read them all on one page.
+//! A snapshot test with one problem summary for each kind and basis, so that a reviewer can read them all on one page.
 
 use std::collections::BTreeMap;
 

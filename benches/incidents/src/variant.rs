@@ -1,4 +1,4 @@
-//! Changes of a recording that should not change its diagnosis.
+//! Variants of a recording, such as other names or times, that should not change its diagnosis.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

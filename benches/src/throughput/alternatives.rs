@@ -1,4 +1,4 @@
-//! The merge alone, and simpler things that a program could do with the same keys and values. They get the bytes after
+//! Baselines for the merge benchmark: the merge alone, and simpler ways to process the same keys and values. They get the bytes after
 //! decompression, check no signature, decode no fact and find no edge.
 
 use std::collections::HashMap;

@@ -1,4 +1,4 @@
-//! Gives each expired timer to its part, and runs the regular maintenance of all parts.
+//! Dispatches expired timers to the parts of the mesh, and runs their periodic maintenance.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Gives each received message to the part that handles it, and the events of each part to the other parts.
+//! Dispatches each received message to the part of the mesh that handles it, and the events of each part to the other parts.
 
 use bytes::Bytes;
 

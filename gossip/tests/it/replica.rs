@@ -1,4 +1,4 @@
-//! Tests of what a replica accepts, refuses and responds.
+//! Tests of which intervals a replica accepts or refuses, and how it answers requests.
 
 use bytes::Bytes;
 use gossip::{

@@ -1,4 +1,4 @@
-//! Tests what a stranger can do in an open mesh. The stranger has valid keys, and signs everything that it sends.
+//! Tests what a malicious peer can do in an open mesh. It has valid keys, and signs everything that it sends.
 
 use std::net::SocketAddr;
 use std::time::Duration;

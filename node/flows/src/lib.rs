@@ -7,7 +7,7 @@
 //!  conntrack ─────────────────────▶ UDP flows ─────────┘
 //! ```
 //!
-//! The sources are in the crate `probe`. This crate defines the types that they deliver. It does no IO, and time is an
+//! The sources are in `node/probe/connections`. This crate defines the types that they deliver. It does no IO, and time is an
 //! argument. So the same input always gives the same flows.
 //!
 //! # How a connection is counted once

@@ -1,4 +1,4 @@
-//! The order of a hosted service to one of its hosts, to begin or to end watching a Kubernetes cluster or a Swarm.
+//! The request with which a hosted service tells one of its hosts to start or stop watching a Kubernetes cluster or a Swarm.
 
 use api::client::encoded;
 use axum::body::Body;

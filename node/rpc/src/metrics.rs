@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  requests, live views ─▶ demand ─▶ fetch ══ GET /api/gauges, one stream per host ══▶ serve ◀─ metrics of that host
-//!                                      └─▶ FetchedGauges ─▶ the cluster of this peer
+//!                                      └─▶ FetchedMetrics ─▶ the cluster of this peer
 //! ```
 //!
 //! A host first sends its last two minutes, and then its new blocks, at most once a second (`wire`). When a stream ends, the

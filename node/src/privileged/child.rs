@@ -1,4 +1,4 @@
-//! Starts and ends the process of the sandboxed process.
+//! Starts and stops the sandboxed process.
 
 use std::ffi::OsStr;
 use std::io::{self, Write as _};

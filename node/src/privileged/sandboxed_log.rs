@@ -1,6 +1,6 @@
 //! Copies the log of the sandboxed process into that of the privileged process. The sandboxed process may be hostile, so each of its lines
-//! is marked, and can pass neither for an audit line of the privileged process nor for a command to the terminal. With the standard error
-//! of the privileged process, it could also read the terminal.
+//! is marked and escaped: it cannot forge an audit line or control the terminal. It does not inherit standard error, because it could read
+//! the terminal through it.
 
 use std::io::{self, BufRead as _, BufReader, PipeReader, PipeWriter, Read as _, Write};
 use std::sync::mpsc;

@@ -3,7 +3,7 @@
 //! cluster. Readers get the finished cluster and never wait for the hub.
 //!
 //! ```text
-//! the privileged process, and the sources of the sandboxed process ──own facts, at once───────────────▶ ┌───────────────┐
+//! the sources of both processes ───────────own facts, at once───────────────▶ ┌───────────────┐
 //!                             └──▶ PublishQueue ──▶ ┌──────┐                  │    MeshMap    │ ──▶ Cluster
 //! network ──NetworkEvent────────────────Input─────▶ │ Mesh │ ─others' facts─▶ └───────────────┘
 //!    ▲                                              └──────┘

@@ -1,4 +1,4 @@
-//! Starts the network of a peer: the links to equal peers, or the one to a service.
+//! Starts the network of a peer: either direct links to other peers, or one link to a hosted service.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! The state with which an outage outlasts a restart: the problems, the expected hosts, the shared settings and the stopped sources.
+//! The state that is saved so that an outage is still known after a restart: the problems, the expected hosts, the shared settings and the
+//! stopped sources.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Streams between the web servers of two hosts. They carry the requests that only the other host can respond.
+//! Streams between the web servers of two hosts. They carry the requests that only the other host can answer.
 
 mod callers;
 mod service;

@@ -1,4 +1,4 @@
-//! A real privileged process, whose sandboxed process is another run of the same test.
+//! Test helpers that run a real privileged process. Its sandboxed process is another run of the same test.
 
 mod needs_root;
 

@@ -1,4 +1,4 @@
-//! The identity of a peer, as its sandboxed process has it. Only the privileged process can store a change of it.
+//! The sandboxed process's copy of the peer's identity. Only the privileged process can store a new one.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! Logs each change of a tenant. Another process makes the changes, so they are found by a comparison.
+//! Logs each change of a tenant. Another process makes the changes, so this module finds them by comparing two versions of the tenant.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! Decodes any bytes as a message from the sandboxed process to the privileged process, and uses those parts with which the privileged
-//! process computes.
+//! Decodes any bytes as a message from the sandboxed process to the privileged process, and runs the privileged code that processes its
+//! content.
 //!
 //! A fuzzer can hardly guess the names of fields, so the first byte chooses a sample message, or none. The rest are edits: a position and
 //! its new byte. Without a sample, the rest is the message.

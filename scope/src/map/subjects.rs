@@ -1,4 +1,4 @@
-//! Finds what a name on the command line means, and writes a shared setting about it.
+//! Resolves a name on the command line to a subject, such as a host or a workload, and writes a shared setting for it.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! The words for a change in a terminal.
+//! Formats a change for the terminal.
 
 use api::printable::fitted;
 use history::changes::{Change, ChangeKind};

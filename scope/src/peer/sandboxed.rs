@@ -1,4 +1,4 @@
-//! The second process of a peer. Only its privileged process starts it, so it is no command of the help, and reads no settings.
+//! The entry point of the sandboxed process. Only the privileged process starts it, so it is not listed in the help and reads no settings.
 
 use std::ffi::OsString;
 

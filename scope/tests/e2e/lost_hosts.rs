@@ -1,4 +1,4 @@
-//! A host that is expected to stay is a problem until it returns or is removed, unless it has said that it leaves.
+//! Tests that a lost host is a problem until it returns or is removed, unless it is ephemeral or has announced that it leaves.
 
 use std::fs;
 use std::sync::mpsc::Receiver;

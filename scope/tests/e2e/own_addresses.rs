@@ -1,4 +1,4 @@
-//! Tests hosts on which most addresses do not lead other peers to them.
+//! Tests hosts that other peers cannot reach at most of their addresses.
 
 use testkit::hosts::host::Host;
 use testkit::lab;

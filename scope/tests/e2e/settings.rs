@@ -1,4 +1,4 @@
-//! One command secures a host, and its settings and its secret outlast every later start.
+//! Tests that one command secures a host, and that its settings and its secret survive restarts.
 
 use std::fs;
 use std::io::Write as _;

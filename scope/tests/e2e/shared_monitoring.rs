@@ -1,4 +1,4 @@
-//! Checks and alerts are set on one host, and hold on all.
+//! Tests that checks and alerts that are set on one host apply on all hosts.
 
 use std::collections::BTreeSet;
 use std::fs;

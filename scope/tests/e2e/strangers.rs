@@ -1,4 +1,4 @@
-//! Tests whom a peer without a secret admits. The public addresses exist only in the network of the test.
+//! Tests which addresses a peer without a secret admits. The public addresses exist only in the network of the test.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpStream};

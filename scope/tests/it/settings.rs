@@ -1,4 +1,4 @@
-//! A mistake in the settings stops the start, and never allows more than was meant.
+//! Tests that a mistake in the settings prevents the start, and never grants more access than intended.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};

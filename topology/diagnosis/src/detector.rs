@@ -4,7 +4,7 @@
 //! ```text
 //! failed connections and look-ups ──▶ failing edges ─┐
 //! requests ─────────────────────────▶ requests ──────┼──▶ symptoms
-//! own edges after a change ─────────▶ anomalies ────────┤
+//! own edges after a change ─────────▶ anomalies ─────┤
 //! the logs at their ends ───────────▶ new errors ────┤
 //! the logs of opaque servers ───────▶ failures ──────┤
 //! rules of the operator ────────────▶ alerts ────────┤

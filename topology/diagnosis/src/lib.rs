@@ -2,8 +2,8 @@
 //! outages can be replayed in virtual time. `docs/design/diagnosis.md` explains the model.
 //!
 //! ```text
-//!            on each host                          on each peer, from the facts of all hosts
-//! signals ─▶ Judge ─▶ symptoms and reports ═ mesh ═▶ diagnose ─▶ problems ─▶ Tracker ─▶ list, notifications
+//!            on each host                             on each peer, from the facts of all hosts
+//! signals ─▶ Detector ─▶ symptoms and reports ═ mesh ═▶ diagnose ─▶ problems ─▶ Tracker ─▶ list, notifications
 //! ```
 //!
 //! - The [`Detector`] remembers what is usual on its host, and publishes a symptom while a signal stays bad.

@@ -1,4 +1,4 @@
-//! The limits of the list of problems, and its types, which belong to `topology` because the API has them too.
+//! Limits on the list of problems. Also re-exports its types, which are defined in `topology` because the API uses them too.
 
 pub use topology::problem::{Basis, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity};
 pub(crate) use topology::problem::{id_of, reference};

@@ -1,4 +1,4 @@
-//! The sentence of each symptom.
+//! Describes each symptom in one sentence.
 
 use topology::model::clock_offset::ADVICE;
 use topology::model::fact::{

@@ -1,4 +1,4 @@
-//! Lists what scope should see, but does not. Only without any of these does an empty list of problems mean that all is well.
+//! Lists the blind spots: what scope should see, but does not. An empty list of problems means that all is well only if there are none.
 
 use topology::Cluster;
 use topology::cluster::HostEntry;

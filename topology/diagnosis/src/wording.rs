@@ -1,4 +1,4 @@
-//! Parts of sentences.
+//! Text helpers for the descriptions of problems.
 
 use topology::model::text;
 

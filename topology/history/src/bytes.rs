@@ -1,4 +1,4 @@
-//! Numbers and byte strings in the blobs of the files, and their compression. A blob can come from a stranger's file, so reading
+//! Numbers and byte strings in the blobs of the files, and their compression. A blob can come from an untrusted file, so reading
 //! returns `None` for malformed bytes.
 
 /// Maximum size of a decompressed blob. The mesh accepts 16 MiB of facts from one host, and their lengths need some more.

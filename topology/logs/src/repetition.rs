@@ -1,4 +1,4 @@
-//! Tells the errors that a program keeps repeating since a change from those that it has always had, and from those of its start.
+//! Finds the errors that a program keeps logging since a change. Its usual errors and those of its startup do not count.
 
 use std::cmp::Reverse;
 

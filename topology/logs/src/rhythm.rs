@@ -1,4 +1,4 @@
-//! How often a message occurs.
+//! Tracks how often and how regularly a log message occurs.
 
 use jiff::{SignedDuration, Timestamp};
 

@@ -1,7 +1,7 @@
 //! Finds the outages of a server in its log. This is the only evidence if its responses have no status that scope can read.
 //!
-//! A new error alone proves nothing, because strangers cause errors all the time. It must have taken the place of a message that used to
-//! be regular. An error about a limit counts without this, but it may concern only one client.
+//! A new error alone proves nothing, because unknown clients cause errors all the time. It must have taken the place of a message that used
+//! to be regular. An error about a limit counts without this, but it may concern only one client.
 
 use std::cmp::Reverse;
 

@@ -1,4 +1,4 @@
-//! The story of the first shop of a demo. It repeats every half hour, so a new demo has its second half as its past.
+//! The scripted incidents of the first shop in a demo. They repeat every half hour, so a new demo shows the second half as its history.
 
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! The one vocabulary for faults: the kinds of problems, of errors in responses and of errors in logs, with a table of their properties.
+//! The kinds of faults, with a table of their properties. Problems, errors in responses and errors in logs all use these kinds.
 
 use std::fmt;
 

@@ -1,4 +1,5 @@
-//! Workloads: what people name. A workload outlives its containers, and its replicas can run on several hosts.
+//! Workloads: services and applications, as users know them by name. A workload outlives its containers, and its replicas can run on
+//! several hosts.
 
 mod generated_names;
 pub mod labels;

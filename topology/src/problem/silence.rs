@@ -1,4 +1,5 @@
-//! The decision of a person that a problem needs no message. The crate `diagnosis` finds the problems that it applies to.
+//! A silence: a user's decision to suppress the notifications of some problems. The crate `diagnosis` finds the problems that it applies
+//! to.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

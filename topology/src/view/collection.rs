@@ -1,4 +1,5 @@
-//! The subjects of the views of pods, workloads and Services. Each host contributes its replicas, and the watcher of a cluster the object.
+//! A collection: the data behind a node in the views of pods, workloads and Services. Each host contributes its replicas, and the watcher
+//! of the cluster contributes the object.
 
 use std::sync::Arc;
 

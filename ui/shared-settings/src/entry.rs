@@ -1,4 +1,4 @@
-//! A write with its signature, and who may sign what.
+//! A signed write of a setting, and the rules for who may sign what.
 
 use access::{Issuer, TokenClaims, TokenError, TokenKey, TokenVerifier};
 use data_encoding::BASE64URL_NOPAD;

@@ -1,4 +1,4 @@
-//! The checks, the choices about found sites and the alerts among the settings.
+//! The shared settings for monitoring: checks, overrides for discovered sites, and alert rules.
 
 use std::collections::BTreeMap;
 

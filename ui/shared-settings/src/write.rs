@@ -1,4 +1,4 @@
-//! One decision of a person, and the request that asks for it.
+//! A write, which sets or removes one shared setting, and its form as a request.
 
 use std::time::Duration;
 

@@ -2,8 +2,8 @@
 //!
 //! ```text
 //! network, other peers ──▶ sandboxed ── logins, controls, checks of tokens ──▶ privileged ◀── local socket
-//!                            ▲                                              │
-//!                            └──────────── root's other requests ───────────┘
+//!                            ▲                                                    │
+//!                            └─────────────── root's other requests ──────────────┘
 //! ```
 
 use std::net::Ipv4Addr;

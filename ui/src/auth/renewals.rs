@@ -1,4 +1,4 @@
-//! The newest token of each session of single sign-on. Terminals and logs that an older token has opened last until its end.
+//! Tracks the newest token of each single sign-on session, so that open terminals and logs keep running when their token is renewed.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Tokens that were revoked before their end. The list is in memory and, if the caller names a file, also in this file.
+//! Tokens that were revoked before they expired. The list is in memory and, if the caller names a file, also in this file.
 //!
 //! A token of the operator key is valid on all hosts. So its revocation must reach all hosts. For this, the operator key signs a
 //! **statement**. This is a second token, which allows only the revocation of the first one. Without the operator key, no host can revoke tokens on

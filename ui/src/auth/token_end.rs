@@ -1,4 +1,4 @@
-//! Waits for the end of a token, to close the terminals, logs and WebSockets that were opened with it.
+//! Waits until a token expires or is revoked, to close the terminals, logs and WebSockets that were opened with it.
 
 use std::future::pending;
 use std::io;

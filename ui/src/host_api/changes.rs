@@ -1,5 +1,6 @@
-//! Changes of containers that have not ended. Stopping a container can take ten minutes, and each change needs a connection to
-//! the runtime. So a container has only one change at a time. `kill` is an exception, because it ends a slow stop.
+//! Tracks the container actions that are in progress, such as a stop or a restart. Stopping a container can take ten minutes, and each
+//! change needs a connection to the runtime. So a container has only one action at a time. `kill` is an exception, because it ends a slow
+//! stop.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! The past for `scope open`. Its peer records nothing, so it forwards requests for the past to a host, with a proof for the role `view`.
-//! Each host records the whole map. The peer keeps its host until a request fails, because steps continue a replay there.
+//! The history for `scope open`. Its peer records nothing, so it forwards history requests to a host, with a proof for the role `view`.
+//! Each host records the whole map. The peer uses the same host until a request fails, so that steps through time can reuse its replay.
 
 use std::sync::Arc;
 

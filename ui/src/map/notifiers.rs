@@ -1,4 +1,4 @@
-//! Who would be told about a problem.
+//! Lists the notification targets of all hosts, and gives advice if too few hosts can send notifications.
 
 use api::alerts::NotifierRow;
 use topology::Cluster;

@@ -1,4 +1,4 @@
-//! Says where a check or an alert is set.
+//! Says where a check or an alert was defined: by a flag on a host, or in the shared settings.
 
 use api::alerts::Origin;
 use shared_settings::Scoped;

@@ -1,5 +1,5 @@
-//! The replays that requests share. A request gets the replay that needs the least work to reach its moment, and has it for itself until
-//! it is served.
+//! A pool of replays, which rebuild the cluster of a past moment. A request gets the replay that needs the least work to reach its moment,
+//! and has exclusive use of it until it is served.
 
 use std::cmp::Reverse;
 use std::ops::Deref;

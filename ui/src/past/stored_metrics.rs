@@ -1,4 +1,4 @@
-//! The stored metrics of a node, for charts that reach back further than the metrics.
+//! The stored metrics of a node, for charts that reach back further than the live metrics.
 //!
 //! Only the host of a node stores all of its metrics, so this peer asks that host. If the host does not respond, this peer uses its own
 //! recording, which has the summaries of all hosts. The metrics of a workload are combined from those of its hosts.

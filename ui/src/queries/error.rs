@@ -1,4 +1,4 @@
-//! Why a query has no response.
+//! The errors of history queries.
 
 use api::ErrorCode;
 use rpc::queries::TableError;

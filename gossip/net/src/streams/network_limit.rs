@@ -1,4 +1,4 @@
-//! A limit that remote networks share fairly.
+//! A concurrency limit that remote networks share fairly.
 
 use std::net::IpAddr;
 

@@ -1,4 +1,4 @@
-//! Ends a connection on which nothing arrives.
+//! An idle timeout: ends a connection on which nothing arrives.
 
 use std::error::Error;
 use std::io;

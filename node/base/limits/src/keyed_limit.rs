@@ -1,4 +1,4 @@
-//! Limits concurrent work, and knows who does it.
+//! A concurrency limit that counts its permits by key, for example by client.
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;

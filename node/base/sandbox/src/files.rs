@@ -1,4 +1,4 @@
-//! The files that a confined process can open, besides their usual permissions.
+//! Restricts the files that a confined process can open, with Landlock. The usual file permissions still apply.
 
 use std::os::fd::BorrowedFd;
 use std::path::Path;

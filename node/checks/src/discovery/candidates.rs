@@ -1,4 +1,4 @@
-//! Decides which request a found site gets, if any. These rules are the same for labels, Ingresses, certificates and ports.
+//! Decides whether a discovered site is checked, and at which path. These rules are the same for labels, Ingresses, certificates and ports.
 //!
 //! Even a `GET` can have an effect, for example on the hook of a deployment. So a site is called only at `/`, or at a path that a person
 //! has named within its route.

@@ -1,4 +1,4 @@
-//! The checks of the shared settings on several hosts, and the choices of people about found sites.
+//! Tests of shared checks on several hosts, and of the users' settings for discovered sites.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! What this probe exchanges with the names probe, which depends on this crate.
+//! The interface to the names probe. It is a trait, because that probe depends on this crate.
 
 use std::fmt::Debug;
 use std::net::IpAddr;

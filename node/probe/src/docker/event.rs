@@ -1,4 +1,4 @@
-//! Finds the request that an event of the daemon causes, if any.
+//! Decides how the probe reacts to an event of the daemon, for example by inspecting a container again.
 //!
 //! Most events change nothing that the page shows, for example `attach`, or `exec_start` of a health check. The filter of the
 //! subscription ([`filter`]) excludes these events. If the daemon sends them anyway, the probe ignores them.

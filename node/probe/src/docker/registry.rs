@@ -1,5 +1,5 @@
 //! The known containers and images of the daemon, and what to inspect next. This module has no IO and no clock. `session.rs`
-//! passes in events and responds, and sends the requests.
+//! passes in events and responses, and sends the requests.
 //!
 //! ```text
 //!            touched, listed              next_request              responded

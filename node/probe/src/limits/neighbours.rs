@@ -1,4 +1,4 @@
-//! Finds the containers that wait for a CPU because a neighbour takes it, from pressure stall information.
+//! Detects noisy neighbours from pressure stall information (PSI): containers that use so much CPU time that others must wait.
 //!
 //! A quota causes pressure too, and so does the own work of a busy container. So a neighbour is named only if the host or a common parent
 //! cgroup is saturated, and if it uses much more of it than its victim.

@@ -1,4 +1,4 @@
-//! Finds the network namespaces of the rows of the basic programs, which know only the cgroup of a socket.
+//! Finds the network namespace for each row of request counters from the basic BPF programs, which know only the cgroup of a socket.
 
 use std::collections::{HashMap, HashSet};
 

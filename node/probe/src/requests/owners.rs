@@ -1,4 +1,5 @@
-//! Finds the flow and the server that a row of the kernel belongs to. A packet has no process, so this needs the facts of the host.
+//! Finds the flow and the server that a row of the kernel's request counters belongs to. A packet has no process, so this needs the facts
+//! of the host.
 
 use std::collections::HashMap;
 use std::net::IpAddr;

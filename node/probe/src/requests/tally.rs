@@ -1,4 +1,4 @@
-//! Adds up the rows of the kernel for each flow and each server. No IO.
+//! Adds up the kernel's request counters for each flow and each server. No IO.
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Lists the files of one mount or path. The workload controls these files, so they can neither lead elsewhere nor cause much work.
+//! Lists the files of one mount or path. The workload controls these files, so the listing restricts links and limits its own work.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;

@@ -1,4 +1,4 @@
-//! Sends one request to the table of one host.
+//! Sends one history request to one host.
 
 use std::time::Duration;
 

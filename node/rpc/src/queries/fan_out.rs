@@ -1,4 +1,4 @@
-//! Asks many hosts one query, and merges their responses.
+//! Sends one query to many hosts, and merges their responses.
 
 use std::time::Duration;
 

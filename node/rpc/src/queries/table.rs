@@ -1,4 +1,4 @@
-//! Responds to queries from the table of this host. Other peers and this peer get the same bytes.
+//! Answers history queries from this host's table of changes. Local and remote callers get the same bytes.
 
 use history::changes::{ChangeStore, HostResponse, ROWS_MAX, RecentChanges};
 use history::database::DatabaseError;

@@ -1,4 +1,4 @@
-//! Checks the names of other peers, and the way to each of them and back.
+//! Checks that the names of other peers resolve, and that connections to each of them work in both directions.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! Checks the way to a hosted service.
+//! Checks the connection to a hosted service.
 
 use gossip_net::service::{Keypair, UplinkConfig, UplinkStatus, check_uplink};
 

@@ -1,5 +1,5 @@
-//! The files with which an outage outlasts a restart of the peer: the destinations that have worked, the reports about
-//! the workloads, what is usual, and the current symptoms.
+//! Saves the state of the detector across restarts of the peer: the destinations that have worked, the reports about the workloads, the
+//! baselines, and the current symptoms.
 
 use std::time::Duration;
 

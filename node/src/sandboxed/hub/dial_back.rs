@@ -1,4 +1,4 @@
-//! Carries the calls to dial back through the mesh. A peer that cannot dial another one publishes an entry whose key names that
+//! Sends dial-back requests through the mesh. A peer that cannot dial another one publishes an entry whose key names that
 //! peer. The entry is signed and reaches all peers like a fact, so the two need not be neighbours. The map does not use it.
 
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What a peer tells the others about its own stay: that it is still starting, that it is expected to stay, and why it ends.
+//! What a peer announces about its own lifecycle: that it is still starting, that it is expected to stay, and why it shuts down.
 
 use std::time::Duration;
 

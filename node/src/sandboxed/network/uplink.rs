@@ -1,4 +1,4 @@
-//! Describes the connection to a service for people.
+//! Reports the status of the connection to a hosted service.
 
 use api::peers::ServiceReport;
 use gossip_net::service::{ServiceUrl, UplinkStatus};

@@ -1,4 +1,4 @@
-//! The few facts that are kept of a host for the time when it is lost.
+//! The last known facts of a host. A few of them are kept, so that the host can still be shown after it is lost.
 
 use serde::{Deserialize, Serialize};
 use serde_with::As;

@@ -1,4 +1,4 @@
-//! Hostile code in the place of the sandboxed process, with its real restrictions.
+//! Tests of the sandbox: hostile code runs in place of the sandboxed process, under its real restrictions.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};

@@ -1,4 +1,4 @@
-//! How a peer belongs to a mesh: as one of equal peers, or through a service.
+//! How a peer joins a mesh: by direct links to other peers, or through a hosted service.
 
 use access::{Issuer, TokenError, TokenKey, TokenVerifier};
 use futures_util::FutureExt as _;

@@ -1,7 +1,7 @@
 //! Opens a login link in the browser of this user.
 //!
 //! Other users of this machine can read command lines. So the command line of the browser does not contain the link. It
-//! contains the address of a small server, which redirects the browser to the link. The server responds only programs of
+//! contains the address of a small server, which redirects the browser to the link. The server answers only programs of
 //! this user.
 
 use std::io;

@@ -1,4 +1,4 @@
-//! The question that the rules and the ranking answer: where is the cause of the findings about one subject?
+//! A case: one subject with findings, and the candidates for their cause. The rules and the ranking choose among these.
 
 use topology::Timestamp;
 use topology::model::fact::Change;

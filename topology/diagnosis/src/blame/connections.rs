@@ -1,4 +1,4 @@
-//! Decides what a failing connection or look-up is about: its server, its client, or a host.
+//! Decides whom to blame for a failing connection or DNS look-up: the server, the client, or a host.
 
 use topology::model::fact::{ChangeAction, Failure, SymptomEndpoint, SymptomKind};
 use topology::model::kind::Kind;

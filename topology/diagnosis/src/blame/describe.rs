@@ -1,4 +1,4 @@
-//! Writes the problem of an incident.
+//! Turns an incident into the problem that users see, with its texts.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! Findings: statements about subjects.
+//! A finding: one thing that is wrong with one subject, such as a workload or a host.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Joins the subjects that have the same cause.
+//! Groups the subjects that have the same cause into one incident.
 
 use std::collections::BTreeMap;
 

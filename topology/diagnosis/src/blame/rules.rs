@@ -1,4 +1,4 @@
-//! The cases that the facts decide. The first rule that applies names the only candidate.
+//! Rules for the cases in which the facts alone show the cause. The first rule that applies names the only candidate.
 
 use topology::model::fact::SymptomEndpoint;
 use topology::model::kind::{Kind, KindClass, Weight};

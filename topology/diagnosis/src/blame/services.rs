@@ -1,4 +1,4 @@
-//! The way from a client to a pod: the DNS of the cluster, a Kubernetes Service, and the network of pods.
+//! Rules for failures between a client and a pod: in the DNS of the cluster, a Kubernetes Service, or the pod network.
 
 use std::net::SocketAddr;
 

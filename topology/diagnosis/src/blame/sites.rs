@@ -1,4 +1,4 @@
-//! Decides what the failing checks of a site are about: its workload, its proxy, or the network from the host that checks it.
+//! Decides whom to blame for the failing checks of a site: its workload, its proxy, or the network of the host that checks it.
 //!
 //! A site that is down is only a sign, so any fault behind it takes the blame.
 

@@ -1,4 +1,5 @@
-//! Notices when the usual traffic of a workload ends, moves or breaks into short connections, right after a change at one of its ends.
+//! Detects traffic anomalies: the usual traffic of a workload stops, moves or breaks into short connections, right after a change of the
+//! client or the server.
 //!
 //! Time is divided into *slots* of one burst. For each server of a client, the detector learns how many of the slots in which the client is
 //! called also have traffic to that server. So a time without visitors says nothing. A run of slots without this traffic is an anomaly

@@ -1,4 +1,4 @@
-//! Remembers which servers the workloads of this host use, what scope can see of the responses, and whether the traffic goes on.
+//! Remembers which servers the workloads of this host use, whether scope can read their responses, and whether the traffic continues.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,11 +10,11 @@ use super::exchanges::{Exchange, Exchanges};
 use super::round::{REGULAR, Reports, Round};
 use crate::{Moment, endpoint};
 
-/// A dependency is forgotten after this time without use, and a server that is none yet after the second time.
+/// An unused dependency is forgotten after `DEPENDENCY_KEPT`, and a server that is not yet a dependency after `CANDIDATE_KEPT`.
 const DEPENDENCY_KEPT: Duration = Duration::from_hours(1);
 const CANDIDATE_KEPT: Duration = Duration::from_mins(5);
 
-/// Traffic is steady if it has had no pause longer than the second time for the first time.
+/// Traffic is steady once it has flowed for `STEADY_AFTER` without a pause longer than `STEADY_PAUSE_MAX`.
 const STEADY_AFTER: Duration = Duration::from_secs(30);
 const STEADY_PAUSE_MAX: Duration = Duration::from_secs(8);
 

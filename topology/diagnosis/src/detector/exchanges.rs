@@ -1,4 +1,4 @@
-//! Finds the workloads at both ends of the requests that the probe has counted.
+//! Finds the client and the server workload of the requests that the probe has counted.
 
 use std::collections::HashMap;
 

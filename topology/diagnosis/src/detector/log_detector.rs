@@ -1,7 +1,7 @@
 //! The part of the detector that sees the text of logs. It needs only the facts of its own host, so it can run in another process.
 //!
 //! ```text
-//! Judge ── LogInterest ──▶ LogJudge::plan ── requests ──▶ the logs ── readings ──▶ LogJudge::take ── LogFindings ──▶ Judge
+//! Detector ── LogInterest ──▶ LogDetector::plan ── requests ──▶ the logs ── readings ──▶ LogDetector::take ── LogFindings ──▶ Detector
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! Decides whether a workload that crashes again and again, fails its health check or is frozen is an outage even without clients.
+//! Decides whether a crash loop, a failing health check or a frozen container is an outage, even if no client is affected.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Decides what it means that the diagnosis has lost a problem. That is a recovery only if a host that could see the problem reports.
+//! Decides whether a problem that is no longer diagnosed has recovered. It has only if a host that could see the problem still reports.
 
 use topology::cluster::HostEntry;
 use topology::model::fact::{NotChecked, Site, SiteSource, SiteState, SourceStatus, SymptomEndpoint};

@@ -1,4 +1,4 @@
-//! Workloads that say that they are broken, and have no client that would notice.
+//! Tests of workloads whose own state shows a fault, and that have no client that would notice it.
 
 use std::time::Duration;
 

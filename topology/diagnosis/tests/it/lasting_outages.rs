@@ -1,4 +1,4 @@
-//! Outages whose clients have given up, and what people do to them without repairing them.
+//! Tests of outages that continue after their clients have given up: a restart or a stop must not count as a repair.
 
 use diagnosis::{Severity, Silence, SilenceKind, Silences};
 use topology::model::fact::{Container, ContainerState, ExitCause, Fact, Failure, Limit, Process};

@@ -1,4 +1,4 @@
-//! The public side of the list of changes: it takes clusters, and responds to queries.
+//! The public interface of the list of changes: it records the changes between versions of the cluster, and answers queries.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Finds the rows that a run needs from some moment on. All earlier rows can be deleted.
+//! Retention: deletes the oldest part of the recording, but keeps the rows that later moments need.
 
 use rusqlite::{Connection, OptionalExtension as _, Transaction};
 

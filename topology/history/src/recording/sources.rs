@@ -1,4 +1,4 @@
-//! Finds the hosts of a moment, and the bytes that contain their entries.
+//! Finds the hosts that existed at a past moment, and the stored bytes that contain their entries.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

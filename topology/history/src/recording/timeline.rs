@@ -1,4 +1,4 @@
-//! The runs of a recording. They translate between times and positions.
+//! The runs of a recording: periods without a restart or a step of the clock. They convert between times and positions in the recording.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The figures of all metrics in one step, and their encoding.
+//! A bucket: the mean and the peak of each metric in one time step, and their encoding.
 
 use std::collections::BTreeMap;
 

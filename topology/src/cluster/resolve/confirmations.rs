@@ -1,4 +1,4 @@
-//! A server's report confirms a marked flow only if no newer flow explains the report.
+//! Decides whether a server's report confirms a flow with the mark `remote_has_left`. It does only if no newer flow explains the report.
 //!
 //! A server sees all processes of a host or a container at one address. If one of them connects to the next owner of a port, the
 //! server's report says nothing about the old connections of the others.

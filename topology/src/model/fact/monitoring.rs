@@ -1,4 +1,4 @@
-//! What a peer does about checks, alerts and notifications.
+//! The facts about a peer's configuration of checks, alerts and notifications.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! What is wrong with requests: the codes and classes of their errors, and the requests that wait.
+//! Failed and pending requests: the codes and classes of errors, and the requests that still wait for a response.
 
 use std::cmp::Reverse;
 use std::fmt;

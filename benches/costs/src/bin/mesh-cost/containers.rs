@@ -1,4 +1,4 @@
-//! The loads with real containers on one host.
+//! Benchmark loads that run real containers on one host.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Measures what people wait for on the map of another host, in a mesh of ten busy hosts.
+//! Measures the delays that users notice on the map of another host, in a mesh of ten busy hosts.
 
 use std::collections::BTreeSet;
 use std::thread;

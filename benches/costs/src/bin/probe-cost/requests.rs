@@ -1,4 +1,4 @@
-//! Measures what a saturated application loses to a peer with its defaults. Runs without a peer and with one alternate.
+//! Measures how much a peer with default settings slows down a saturated application. Runs with and without the peer alternate.
 //!
 //! Client and server share one host, so the peer sees each packet at both ends.
 

@@ -1,4 +1,4 @@
-//! Why an attempt to connect has failed. Each text names the cause and the way out.
+//! Why an attempt to connect has failed. Each message names the cause and how to fix it.
 
 use std::net::SocketAddr;
 

@@ -1,5 +1,5 @@
-//! The response to a [stranger](limits::UntrustedAddresses): [`PREFACE`], and that address in 16 bytes. Behind NAT, the other host
-//! cannot know which address has to be allowed. The response comes before the handshake, so it reveals no key, name or version.
+//! The response to an [untrusted address](limits::UntrustedAddresses): [`PREFACE`], and that address in 16 bytes. Behind NAT, the other
+//! host cannot know which address has to be allowed. The response comes before the handshake, so it reveals no key, name or version.
 
 use std::io;
 use std::net::{IpAddr, Ipv6Addr};

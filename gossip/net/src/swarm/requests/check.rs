@@ -1,6 +1,6 @@
 //! The connections of `scope doctor`. They show whether two hosts could be neighbours, but neither learns of the other as a peer.
 //!
-//! After the [handshake](super::handshake), the side that has dialled asks queries, one after the other. Numbers are big-endian.
+//! After the [handshake](super::handshake), the side that has dialled sends queries, one after the other. Numbers are big-endian.
 //!
 //! | query | response |
 //! | --- | --- |

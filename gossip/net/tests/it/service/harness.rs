@@ -1,4 +1,4 @@
-//! A small front for one tenant, and peers that connect to it.
+//! A minimal service with one tenant, and peers that connect to it.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! The mark of a flow whose remote endpoint has left.
+//! Tests of the mark `remote_has_left`, which a flow gets when its remote endpoint has ended or lost its address.
 
 use super::*;
 use crate::tracker::flow_table::MARK_KEPT;

@@ -1,4 +1,4 @@
-//! What the BPF programs have in common when they are loaded.
+//! Shared code for loading the BPF programs.
 
 use std::error::Error;
 

@@ -1,5 +1,5 @@
-//! Finds the processes that continued a series of short clients, but turned out not to be short. They are new on the map, and so
-//! are their edges. The BPF program cannot know this when such a process connects.
+//! Finds the processes that the BPF program took for one more short-lived client of a server, but that keep running. They are new on the
+//! map, and so are their edges. The BPF program cannot know this when such a process connects.
 
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! Turns failed attempts to connect into [signals](Signal::Attempts). They never reach the tracker, so they are no flows.
+//! Turns failed attempts to connect into [signals](Signal::Attempts). They never reach the tracker, so they do not become flows.
 //!
 //! The eBPF program counts an attempt when it ends. But the kernel waits two minutes for a response. So a socket that stays in
 //! `SYN_SENT` also counts as timed out, in each scan. Without eBPF, these are the only known failures.

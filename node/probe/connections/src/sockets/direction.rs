@@ -1,7 +1,7 @@
-//! Finds out which end opened a connection. The first of these sources that knows the response decides:
+//! Finds out which end opened a connection. The first of these sources that knows the answer decides:
 //!
 //! 1. The socket itself: its counters show whether it has sent the first SYN ([`InetSocket::direction`]).
-//! 2. The response of an earlier scan.
+//! 2. The result of an earlier scan.
 //! 3. The original direction of its conntrack entry. The probe has the entries of UDP and of translated connections.
 //! 4. The listeners of the network namespace. A listener covers an address if it accepts connections there. If exactly one
 //!    end is covered, that end is the server. If no end is covered, the listeners that closed recently count.

@@ -1,4 +1,4 @@
-//! Tells the process probe which processes serve or use something, so that it can find the applications of the host.
+//! Tells the process probe which processes are servers or clients, so that it can find the applications of the host.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Notices the changes of the objects that decide whether a request arrives, and finds the workloads that they concern.
+//! Detects changes of the objects that affect traffic, such as Services, Ingresses and network policies, and finds the affected workloads.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! The credentials for the API server, and the requests that are no watches.
+//! The credentials for the API server, and all requests other than watches.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

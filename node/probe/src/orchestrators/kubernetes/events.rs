@@ -1,4 +1,4 @@
-//! Keeps the newest Warning events of each workload, and publishes them at a pace that no storm can raise.
+//! Keeps the newest Warning events of each workload, and publishes them at a limited rate.
 //!
 //! A message can contain the response to a probe, the output of a command or a rejected value, and all peers get the facts. So only the
 //! known phrases of Kubernetes are kept.

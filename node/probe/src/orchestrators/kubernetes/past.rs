@@ -1,4 +1,4 @@
-//! Remembers what a single version of an object does not say: the usual time for a start, and whether a Service used to work.
+//! Remembers what the current state of an object does not show: how long pods usually take to start, and whether a Service used to work.
 
 use std::collections::{BTreeMap, BTreeSet};
 

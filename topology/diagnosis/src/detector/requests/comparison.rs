@@ -1,4 +1,4 @@
-//! Measures how much the recent requests of a replica differ from the usual ones. Whether that is chance is for the evidence to decide.
+//! Measures how much the recent requests of a replica differ from the baseline. The module `evidence` decides whether that is significant.
 
 use topology::model::fact::{SymptomEndpoint, Worse};
 use topology::model::kind::Kind;

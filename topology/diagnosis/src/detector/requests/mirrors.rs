@@ -1,4 +1,5 @@
-//! Finds the servers whose errors scope cannot see, but whose client fails one request for each request that it sends there.
+//! Infers server errors that scope cannot see directly: the client fails one of its own requests for each request that it sends to that
+//! server.
 //!
 //! A proxy passes on the errors of a server behind TLS, for example. Both numbers then agree in each round, which chance does not do.
 
