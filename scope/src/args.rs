@@ -443,14 +443,14 @@ mod tests {
             CliCommand::Login(login) => login,
             _ => panic!("not a token"),
         };
-        let new = of(&["--level", "view", "--expires", "90d"]).new;
+        let new = of(&["--role", "view", "--expires", "90d"]).new;
         assert_eq!((new.role, new.expires.as_secs()), (access::Role::View, 90 * 86_400));
         let Some(LoginCommand::Revoke(revoke)) = of(&["revoke", "00000000000000ff"]).command else {
             panic!("not a revocation")
         };
         assert_eq!(revoke.id, Some(access::AccessTokenId(255)));
         for wrong in
-            [&["--expires", "400d"][..], &["--host", "db1"], &["revoke", "ff"], &["revoke"], &["--level", "all"]]
+            [&["--expires", "400d"][..], &["--host", "db1"], &["revoke", "ff"], &["revoke"], &["--role", "all"]]
         {
             assert!(parse(wrong).is_err(), "{wrong:?}");
         }

@@ -49,8 +49,8 @@ pub(crate) struct RunSettings {
     pub(crate) settings_file: Option<PathBuf>,
     /// See `--public-url`.
     pub(crate) public_url: Option<String>,
-    /// What this host does not allow for the sandboxed process, as texts for people. `None` for a peer of 0.3.0, which has no sandboxed process.
-    pub(crate) sandbox_gaps: Option<Vec<String>>,
+    /// What this host does not allow for the sandboxed process, as texts for people.
+    pub(crate) sandbox_gaps: Vec<String>,
 }
 
 /// Start time of a process, field 22 of `/proc/PID/stat` (proc_pid_stat(5)).

@@ -79,7 +79,7 @@ pub(crate) const CLIENT_HEADER: HeaderName = HeaderName::from_static("x-scope-cl
 
 /// Names the role of the caller's token in a forwarded request that does not contain it. A peer can write any role, so the target host
 /// uses it only to say which buttons a page enables.
-pub(crate) const ROLE_HEADER: HeaderName = HeaderName::from_static("x-scope-level");
+pub(crate) const ROLE_HEADER: HeaderName = HeaderName::from_static("x-scope-role");
 
 /// Names the public operator key, in hexadecimal, with which the forwarding peer would sign an action. Like [`ROLE_HEADER`], it only
 /// decides which buttons a page enables.

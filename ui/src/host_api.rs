@@ -121,12 +121,7 @@ pub(crate) async fn access(State(api): State<Arc<HostApi>>, caller: Caller) -> J
 /// A number for one signed request.
 #[utoipa::path(get, path = "/api/hosts/{host}/nonce", responses((status = 200, body = Nonce)))]
 pub(crate) async fn nonce(State(api): State<Arc<HostApi>>) -> Json<Nonce> {
-    Json(Nonce {
-        nonce: api.auth.nonces.create(),
-        accepts_delegation: true,
-        accepts_exec_options: true,
-        accepts_log_search: true,
-    })
+    Json(Nonce { nonce: api.auth.nonces.create() })
 }
 
 /// The actions that are possible with a host.

@@ -42,7 +42,7 @@ pub(crate) struct PeerApi {
 }
 
 /// Only for peers: the stream of the metrics of this host.
-#[utoipa::path(get, path = "/api/gauges", responses((status = 200)))]
+#[utoipa::path(get, path = "/api/host-metrics", responses((status = 200)))]
 async fn metric_stream(State(api): State<Arc<PeerApi>>, client: Client, request: Request) -> Result<Body, ApiError> {
     let own = own_host(&api.server, &request)?;
     let connection = RequestConnection::of(request.extensions());
@@ -54,7 +54,7 @@ async fn metric_stream(State(api): State<Arc<PeerApi>>, client: Client, request:
 }
 
 /// Only for peers: the highest metrics of this host.
-#[utoipa::path(get, path = "/api/gauges/top", responses((status = 200)))]
+#[utoipa::path(get, path = "/api/host-metrics/top", responses((status = 200)))]
 async fn top_entries(State(api): State<Arc<PeerApi>>, request: Request) -> Result<Vec<u8>, ApiError> {
     Ok(metrics::top_entries(&api.metrics, &own_host(&api.server, &request)?))
 }

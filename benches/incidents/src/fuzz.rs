@@ -33,8 +33,8 @@ use crate::expectation::{self, Incident};
 use crate::replay;
 use crate::variant::Variant;
 
-/// The labs have no Kubernetes, and not all symptoms. The samples of a release have each kind of fact.
-const SAMPLES: &str = include_str!("../../../scope/tests/fixtures/versions/0.3.0/facts.json");
+/// The labs have no Kubernetes, and not all symptoms. These samples have each kind of fact.
+const SAMPLES: &str = include_str!("../../../scope/tests/fixtures/facts.json");
 
 /// A case has this number of rounds, each with up to this number of changes.
 const ROUNDS: u64 = 24;

@@ -21,7 +21,7 @@ pub(crate) fn check(recorded: impl Iterator<Item = Problem>) {
     for error in errors() {
         let requests = json!({
             "client": "shop/web", "port": 80, "worse": { "errors": [100, 0] }, "error": error,
-            "is_gross": true, "is_from_start": false, "has_good_replica": false,
+            "is_severe": true, "is_from_start": false, "has_good_replica": false,
         });
         let problem = problems_of(vec![symptom(1, json!({ "degraded": requests }))]).remove(0);
         sentences.entry(error.class()).or_default().insert(Basis::DeepestImpact, problem.summary);

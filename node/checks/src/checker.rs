@@ -82,9 +82,7 @@ impl Checker {
             monitor.site.source = SiteSource::Shared;
         }
         saved.monitors.retain(|_, monitor| monitor.site.is_given() || config.finds_sites);
-        for (place, monitor) in &mut saved.monitors {
-            // Version 0.4 did not store this. It also called paths that nobody had named.
-            monitor.is_allowed |= monitor.site.not_checked.is_none() && !place.contains('/');
+        for monitor in saved.monitors.values_mut() {
             monitor.restart(now);
         }
         Self {

@@ -1,7 +1,7 @@
 //! Metrics on demand. A peer fetches the metrics of other hosts only while its clients look at the map.
 //!
 //! ```text
-//!  requests, live views ─▶ demand ─▶ fetch ══ GET /api/gauges, one stream per host ══▶ serve ◀─ metrics of that host
+//!  requests, live views ─▶ demand ─▶ fetch ══ GET /api/host-metrics, one stream per host ══▶ serve ◀─ metrics of that host
 //!                                      └─▶ FetchedMetrics ─▶ the cluster of this peer
 //! ```
 //!

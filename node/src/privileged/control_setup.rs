@@ -79,7 +79,7 @@ impl ControlSetup {
         // created must not be valid. The different name of the issuer ensures this.
         let issuer = match config.control.operator {
             Some(_) => format!("{peer} with the operator key"),
-            // The tokens of 0.3.0 have another issuer, so they do not count as attempts to guess one.
+            // This text is part of signed tokens, so it must not change.
             None => format!("core of {peer}"),
         };
         let issuer = Issuer::Host(issuer);

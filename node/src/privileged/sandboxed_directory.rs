@@ -4,33 +4,11 @@ use std::ffi::CString;
 use std::io;
 use std::os::fd::OwnedFd;
 
-use rustix::fs::{
-    AtFlags, Dir, FileType, Gid, Mode, OFlags, Uid, chownat, fchown, fstat, mkdirat, openat, renameat, statat,
-};
+use rustix::fs::{AtFlags, Dir, FileType, Gid, Mode, OFlags, Uid, chownat, fchown, fstat, mkdirat, openat, statat};
 use rustix::io::Errno;
 use state_dir::StateDir;
 
 const NAME: &str = "front";
-
-/// The name of the directory until it has all files, so that a crash cannot separate a database from its log.
-const UNFINISHED: &str = "front.new";
-
-/// The beginnings of the names of the files that belong to the sandboxed process. Earlier versions kept them in the state directory itself.
-const MOVED: [&str; 13] = [
-    "history.sqlite",
-    "relations.sqlite",
-    "demo-",
-    "notify-",
-    "neighbours",
-    "joined-through",
-    "problems.json",
-    "silences.json",
-    "sites.json",
-    "destinations.json",
-    "workloads.json",
-    "symptoms.json",
-    "usual.json",
-];
 
 const DIRECTORY: OFlags = OFlags::DIRECTORY.union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
 
@@ -38,7 +16,7 @@ const DIRECTORY: OFlags = OFlags::DIRECTORY.union(OFlags::NOFOLLOW).union(OFlags
 pub(super) fn prepare(state_dir: &StateDir, user: Option<u32>) -> io::Result<OwnedFd> {
     let parent = state_dir.reopen()?;
     if matches!(statat(&parent, NAME, AtFlags::SYMLINK_NOFOLLOW), Err(Errno::NOENT)) {
-        create(&parent)?;
+        mkdirat(&parent, NAME, Mode::RWXU)?;
     }
     let directory = openat(&parent, NAME, DIRECTORY | OFlags::PATH, Mode::empty())?;
     let owner = fstat(&directory)?.st_uid;
@@ -46,24 +24,6 @@ pub(super) fn prepare(state_dir: &StateDir, user: Option<u32>) -> io::Result<Own
         hand_over(&openat(&directory, ".", DIRECTORY, Mode::empty())?, owner, user)?;
     }
     Ok(directory)
-}
-
-fn create(parent: &OwnedFd) -> io::Result<()> {
-    match mkdirat(parent, UNFINISHED, Mode::RWXU) {
-        Ok(()) | Err(Errno::EXIST) => {}
-        Err(error) => return Err(error.into()),
-    }
-    let directory = openat(parent, UNFINISHED, DIRECTORY, Mode::empty())?;
-    for name in names(parent)?.iter().filter(|name| is_moved(&name.to_string_lossy())) {
-        renameat(parent, name, &directory, name)?;
-    }
-    Ok(renameat(parent, UNFINISHED, parent, NAME)?)
-}
-
-/// People keep their own files in the state directory too, such as `notify-urls`.
-fn is_moved(name: &str) -> bool {
-    MOVED.contains(&name)
-        || (MOVED.iter().any(|start| name.starts_with(start)) && (name.contains(".sqlite") || name.ends_with(".json")))
 }
 
 /// Leaves out all links, because they could lead to files of root. No sandboxed process runs during this call.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fs, io, thread};
+use std::{io, thread};
 
 use api::sites::CheckResults;
 use history::COMMIT_INTERVAL;
@@ -58,9 +58,7 @@ pub(crate) fn stores(config: &SandboxedConfig, directory: &StateDir, own: &HostI
 /// Renames the file in which 0.4 has kept its changes, together with counters of all connections. Nothing reads it any more.
 fn set_aside_old_changes(directory: &StateDir) {
     let [old, kept] = ["relations.sqlite", "relations.sqlite.old"];
-    let rename = |suffix| {
-        fs::rename(directory.path_of(&format!("{old}{suffix}")), directory.path_of(&format!("{kept}{suffix}")))
-    };
+    let rename = |suffix| directory.rename(&format!("{old}{suffix}"), &format!("{kept}{suffix}"));
     // Only a peer that was killed leaves a log.
     let _ = rename("-wal");
     if rename("").is_ok() {

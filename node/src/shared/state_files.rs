@@ -79,7 +79,7 @@ impl StateFiles {
             files.contents.insert(name.to_owned(), content.clone());
             files.uncopied.insert(name.to_owned());
         });
-        parse(name, &content)
+        parse(&self.directory, name, &content)
     }
 
     /// Replaces the content of a file, and returns at once. An unchanged content costs no write.
@@ -177,7 +177,7 @@ pub(crate) fn json(content: &impl Serialize) -> Vec<u8> {
 
 /// Reads a file of the privileged process. A missing or damaged file counts as empty.
 pub(crate) fn read<T: DeserializeOwned + Default>(directory: &StateDir, name: &str) -> T {
-    read_text(directory, name).map(|content| parse(name, &content)).unwrap_or_default()
+    read_text(directory, name).map(|content| parse(directory, name, &content)).unwrap_or_default()
 }
 
 fn read_text(directory: &StateDir, name: &str) -> Option<String> {
@@ -185,9 +185,16 @@ fn read_text(directory: &StateDir, name: &str) -> Option<String> {
     Some(String::from_utf8_lossy(&file.ok()??.bytes?).into_owned())
 }
 
-fn parse<T: DeserializeOwned + Default>(name: &str, content: &str) -> T {
-    let parsed = serde_json::from_str(content);
-    parsed.inspect_err(|error| warn!(%error, "{name} is damaged, and is ignored")).unwrap_or_default()
+/// A file that cannot be parsed is renamed, so that the next write does not destroy it.
+fn parse<T: DeserializeOwned + Default>(directory: &StateDir, name: &str, content: &str) -> T {
+    serde_json::from_str(content).unwrap_or_else(|error| {
+        let kept = format!("{name}.old");
+        match directory.rename(name, &kept) {
+            Ok(()) => warn!(%error, "{name} is damaged or from an older version, and was renamed to {kept}; you can delete it"),
+            Err(_) => warn!(%error, "{name} is damaged or from an older version, and is ignored"),
+        }
+        T::default()
+    })
 }
 
 #[cfg(test)]

@@ -60,7 +60,7 @@ pub(crate) struct NewLoginArgs {
     /// The role of the token
     ///
     /// Each host has its own limit too: see `scope launch --controls`.
-    #[arg(long, alias = "level", value_name = "ROLE", default_value_t = Role::Exec, value_parser = role())]
+    #[arg(long, value_name = "ROLE", default_value_t = Role::Exec, value_parser = role())]
     pub(crate) role: Role,
 
     /// Time until the token ends, for example `90d` or `12h`

@@ -163,7 +163,7 @@ mod tests {
             ("change", json!(change())),
             ("host", json!({ "id": "b", "name": "db2", "state": "silent", "reason": "why" })),
             ("unknown", json!({})),
-            ("host", json!({ "id": "b", "name": "db2", "state": "answering", "reason": null })),
+            ("host", json!({ "id": "b", "name": "db2", "state": "responding", "reason": null })),
             ("gap", json!({ "name": "db2", "missed": 7 })),
         ];
         let stream = events.map(|(name, data)| format!(":\n\nid: 1-1\nevent: {name}\ndata: {data}\n\n")).concat();

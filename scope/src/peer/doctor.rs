@@ -202,10 +202,7 @@ impl RunningPeer {
         let peer = local_peer::in_state_dir(state_dir);
         Some(RunningPeer {
             pid: run.pid,
-            sandbox_gaps: run
-                .settings
-                .sandbox_gaps
-                .unwrap_or_else(|| vec!["the running peer is older, and has none: restart it".to_owned()]),
+            sandbox_gaps: run.settings.sandbox_gaps,
             flags: LaunchArgs::from_arguments(&run.settings.arguments),
             mesh: peer.get("/api/peers").await.ok()?,
             probes: peer.get("/api/probes").await.ok()?,

@@ -60,7 +60,7 @@ pub(crate) fn launch(mut launch: LaunchArgs, Settings { file, given, .. }: &Sett
         origins: given.iter().map(Setting::shown).collect(),
         settings_file: Some(file.path.clone()),
         public_url: launch.public_url().map(ToString::to_string),
-        sandbox_gaps: None,
+        sandbox_gaps: Vec::new(),
     };
     if let Some(kept) = kept {
         info!("using the secret of the last start; --no-secret starts without it");
@@ -235,7 +235,7 @@ where
         }
         info!(%peer, address = address.map(display), "serving");
         let local_peer = local_peer::in_state_dir(state_dir.path());
-        let settings = RunSettings { sandbox_gaps: Some(sandbox_gaps), ..on_start() };
+        let settings = RunSettings { sandbox_gaps, ..on_start() };
         let write = move || RunFile::write(state_dir.clone(), address, uses_service, settings.clone());
         match write() {
             Ok(written) => guard = Some(written),

@@ -79,7 +79,7 @@ fn settings_lines(settings: &RunSettings) -> Vec<String> {
     };
     let rows = Vec::from_iter(settings.origins.iter().map(row));
     let title = format!("settings file {}{}", file.display(), if file.exists() { "" } else { " (none yet)" });
-    let warnings = settings.sandbox_gaps.iter().flatten().cloned().chain(super::secure::operator_key_warning(file));
+    let warnings = settings.sandbox_gaps.iter().cloned().chain(super::secure::operator_key_warning(file));
     [title].into_iter().chain(indented(&rows)).chain(warnings.map(|warning| format!("Warning: {warning}"))).collect()
 }
 

@@ -114,7 +114,7 @@ fn the_script_installs_scope_on_several_hosts_over_ssh() {
     script.env("SSH", format!("ssh {options} -o UserKnownHostsFile=/dev/null -i {}", path("key")));
     succeed(&mut script);
 
-    let login = ["login", "--key", &path("scope/operator.key"), "--level", "view", "--token"];
+    let login = ["login", "--key", &path("scope/operator.key"), "--role", "view", "--token"];
     let token = succeed(Command::new(binary()).args(login));
     for host in &hosts {
         let api = Api::at(host.address()).with_token(Some(token.clone()));

@@ -113,7 +113,7 @@ fn the_commands_on_the_host_work_for_a_peer_in_a_container() {
     });
     let exec = run(&host, "exec", &["talker", "--", "sh", "-c", "echo from inside; exit 7"]);
     assert!(exec.status.code() == Some(7) && text(&exec).contains("from inside"), "{}", text(&exec));
-    let login = run(&host, "login", &["--token", "--level", "view"]);
+    let login = run(&host, "login", &["--token", "--role", "view"]);
     let token = String::from_utf8_lossy(&login.stdout).trim().to_owned();
     let api = Api::at(host.address()).with_token(Some(token));
     api.wait_view("hosts", |view| view.has(&["alpha"]));

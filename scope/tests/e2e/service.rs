@@ -108,7 +108,7 @@ fn an_invited_person_sees_hosts_behind_nat_and_no_controls() {
     }
 
     world.service.tenant(&["add", "empty"]);
-    let links = ["acme", "empty"].map(|name| world.service.tenant(&["invite", name, "--level", "view"]));
+    let links = ["acme", "empty"].map(|name| world.service.tenant(&["invite", name, "--role", "view"]));
     browser::run(browser::script("live-service.mjs").arg("invited").args(links).arg(logs::directory()));
 }
 
@@ -161,7 +161,7 @@ fn check_that_the_service_refuses_controls(world: &World) {
         .collect();
 
     let login =
-        world.laptop.run(binary(), &["login", "--key", OPERATOR_KEY, "--level", "host", "--token", "--host", "alpha"]);
+        world.laptop.run(binary(), &["login", "--key", OPERATOR_KEY, "--role", "host", "--token", "--host", "alpha"]);
     let operator = world.service.api("acme").with_token(Some(login));
     for (who, api) in [("the invitation", &world.tenant.api), ("the operator's token", &operator)] {
         for (method, path) in &requests {

@@ -16,7 +16,6 @@ use testkit::runtimes::dockerd::Dockerd;
 use testkit::servers::webhook;
 use testkit::wait::{WATCH_PAUSE, ensure, holds_for, wait_for};
 
-use crate::history::{at, recorded};
 use crate::lost_hosts::no_loss;
 
 const HOSTS: [&str; 3] = ["alpha", "beta", "gamma"];
@@ -28,7 +27,7 @@ const PROGRAM: &str = "/run/installed";
 const SLOW_RESTART: Duration = Duration::from_secs(45);
 
 #[test]
-fn three_hosts_keep_the_map_the_history_and_the_tokens_and_a_rolling_restart_causes_no_message() {
+fn three_hosts_keep_their_ids_and_tokens_and_a_rolling_restart_causes_no_message() {
     let lab = lab!();
     let previous = built_by("make test-upgrade", "previous/scope").to_string_lossy().into_owned();
     let hosts = Vec::from(HOSTS.map(|name| lab.host(name)));
@@ -41,7 +40,7 @@ fn three_hosts_keep_the_map_the_history_and_the_tokens_and_a_rolling_restart_cau
         }
     }
     let new_token =
-        |host: &Host| host.run(&previous, &["login", "--key", "/run/operator.key", "--level", "view", "--token"]);
+        |host: &Host| host.run(&previous, &["login", "--key", "/run/operator.key", "--role", "view", "--token"]);
     let token = new_token(&hosts[0]);
     let seeds = [0, 1].map(|seed| hosts[seed].address().to_string());
     let (url, messages) = webhook::start((OUTSIDE, 0), "hook");
@@ -59,12 +58,11 @@ fn three_hosts_keep_the_map_the_history_and_the_tokens_and_a_rolling_restart_cau
     dockers[0].run_server("db", &["--publish", "5432:5432"], 5432);
     dockers[1].run_client("web", &[], &seeds[0], 5432);
     dockers[2].run_client("worker", &[], &seeds[0], 5432);
-    let before = mesh.apis().iter().map(|api| recorded(api, is_complete)).collect::<Vec<_>>();
 
     let id_of = |api: &Api| api.json("/api").expect("the operator's token is valid")["id"].to_string();
     let tokens_of = |(host, api): (&Host, Api)| {
         let [valid, revoked] = [(); 2].map(|()| api.clone().with_token(Some(new_token(host))));
-        let of_host = api.with_token(Some(scope(host, "login", &["--level", "view", "--token"])));
+        let of_host = api.with_token(Some(scope(host, "login", &["--role", "view", "--token"])));
         let login = revoked.json("/api/login").expect("a valid token");
         host.run(PROGRAM, &["login", "revoke", login["id"].as_str().expect("an id"), "--state-dir", STATE_DIR]);
         [valid, revoked, of_host]
@@ -72,14 +70,21 @@ fn three_hosts_keep_the_map_the_history_and_the_tokens_and_a_rolling_restart_cau
     let ids = Vec::from_iter(mesh.apis().iter().map(id_of));
     let tokens = Vec::from_iter(mesh.hosts.iter().zip(mesh.apis()).map(tokens_of));
 
-    mesh.peers.iter_mut().for_each(terminate);
-    mesh.peers = mesh.hosts.iter().map(|host| launch(host, binary())).collect();
+    for number in 0..HOSTS.len() {
+        terminate(&mut mesh.peers[number]);
+        mesh.peers[number] = launch(&mesh.hosts[number], binary());
+        if number == 0 {
+            wait_for("the advice to upgrade the other hosts", || {
+                let status = mesh.peers[0].api().json("/api/peers")?.to_string();
+                ensure(status.contains("upgrade the older one"), || status)
+            });
+        }
+    }
     mesh.wait_met();
     check_mesh(&mesh, &dockers);
     for (number, api) in mesh.apis().iter().enumerate() {
         assert_eq!(id_of(api), ids[number]);
         assert_eq!(tokens[number].each_ref().map(|api| api.get("/api").expect("a response").0), [200, 401, 200]);
-        at(api, "containers", before[number]).and_then(|view| is_complete(&view)).expect("the old history");
     }
 
     for number in 0..HOSTS.len() {

@@ -80,7 +80,7 @@ fn run(docker: &Dockerd, project: &str, name: &str, options: &[&str], script: &s
 }
 
 fn login_link(host: &Host, role: &str) -> String {
-    let printed = host.run(binary(), &["login", "--key", OPERATOR_KEY, "--level", role]);
+    let printed = host.run(binary(), &["login", "--key", OPERATOR_KEY, "--role", role]);
     let link = printed.split_whitespace().find(|word| word.starts_with("https://HOST:")).expect("a link");
     link.replace("HOST", &host.address().to_string())
 }

@@ -14,18 +14,18 @@ fn a_token_of_this_host_is_a_link_or_a_token() {
     let peer = FakePeer::start(|request| match request.target.as_str() {
         "POST /api/logins" => FakeResponse::Json(
             200,
-            json!({ "code": "abc", "id": "00000000000000ff", "level": "logs", "expires": "2100-01-01T00:00:00Z" }),
+            json!({ "code": "abc", "id": "00000000000000ff", "role": "logs", "expires": "2100-01-01T00:00:00Z" }),
         ),
         "POST /api/login" => FakeResponse::Json(200, json!({ "token": "v4.public.x" })),
         _ => FakeResponse::Json(404, json!({ "error": "no such route" })),
     });
-    let link = run(scope("login", peer.state_dir()).args(["--level", "logs", "--expires", "12h"]));
+    let link = run(scope("login", peer.state_dir()).args(["--role", "logs", "--expires", "12h"]));
     let printed = String::from_utf8_lossy(&link.stdout).into_owned();
     assert!(printed.contains("http://localhost:4040/#login=abc\n"), "{printed}{}", said(&link));
     let body: Value = serde_json::from_str(&peer.requests()[0].body).expect("JSON");
     let expires: Timestamp = body["expires"].as_str().expect("a text").parse().expect("a time");
     let left = expires.duration_since(Timestamp::now());
-    assert_eq!((&body["level"], left.as_hours()), (&json!("logs"), 11));
+    assert_eq!((&body["role"], left.as_hours()), (&json!("logs"), 11));
 
     let token = run(scope("login", peer.state_dir()).arg("--token"));
     assert_eq!(String::from_utf8_lossy(&token.stdout), "v4.public.x\n", "{}", said(&token));
@@ -41,7 +41,7 @@ fn a_token_of_the_operator_needs_no_peer() {
     assert!(said(&open).contains("chmod 600"), "others can read the key: {}", said(&open));
     std::fs::set_permissions(&path, std::os::unix::fs::PermissionsExt::from_mode(0o600)).expect("our own file");
 
-    let arguments = ["--token", "--level", "view", "--expires", "90d", "--host", "db1", "--key"];
+    let arguments = ["--token", "--role", "view", "--expires", "90d", "--host", "db1", "--key"];
     let output = run(scope("login", &peer.state_dir().join("none")).args(arguments).arg(&path));
     let token = String::from_utf8(output.stdout.clone()).expect("a token");
     let host = TokenKey::new(&[1; 32], Issuer::Host("x".to_owned()));

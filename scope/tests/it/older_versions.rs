@@ -1,5 +1,5 @@
-//! Tests that this version reads what the releases have written: the frames that peers exchange, the state directory, keys,
-//! and the database of the hosted service. Releases before 0.5 have no frames, because this version need not work with their peers.
+//! Tests that this version reads what the releases have written: the frames that peers exchange, the state directory, keys, and the
+//! database of the hosted service. Of 0.4, only the keys, the identity, the revocations and the accounts stay valid.
 //!
 //! `make fixtures` records the files of a release once. They never change, because peers of that version exist. If one of these tests
 //! fails, change the program.
@@ -69,13 +69,8 @@ fn the_facts_of_this_version_and_of_recorded_ones_are_read() {
     if std::env::var_os(ACCEPT).is_some() {
         record();
     }
-    let own = tempfile::tempdir().expect("a directory");
-    let key = Keypair::generate_ed25519().to_protobuf_encoding().expect("an ed25519 key");
-    fs::create_dir(own.path().join(STATE)).expect("our own directory");
-    fs::write(own.path().join(STATE).join("identity.key"), key).expect("our own directory");
-    record_frames(own.path());
-    let recorded = versions().into_iter().filter(|version| version.join(FRAMES).exists());
-    for version in recorded.chain([own.path().to_owned()]) {
+    let own = recorded_now();
+    for version in compatible_versions().chain([own.path().to_owned()]) {
         let peer = peer_id(&version);
         let mut reader = mesh(&Keypair::generate_ed25519(), 2);
         let mut facts = BTreeMap::new();
@@ -131,11 +126,19 @@ fn the_revocations_and_problems_of_older_versions_lose_no_field() {
         let is = json!(serde_json::from_value::<Vec<T>>(was.clone()).expect("a valid list"));
         assert!(contains(&is, &was), "{} is read as {is}", file.display());
     }
-    for version in versions() {
-        let state = version.join(STATE);
-        check::<RevokedToken>(&state.join("revoked.json"));
-        check::<Problem>(&state.join(PROBLEMS));
+    versions().iter().for_each(|version| check::<RevokedToken>(&version.join(STATE).join("revoked.json")));
+    compatible_versions().for_each(|version| check::<Problem>(&version.join(STATE).join(PROBLEMS)));
+}
+
+/// `make fuzz-facts` reads this file, because the recorded outages lack some kinds of facts.
+#[test]
+fn generated_samples_of_facts_are_current() {
+    let file = Path::new(FIXTURES).with_file_name(FACTS);
+    let current = read_json(&recorded_now().path().join(FACTS));
+    if std::env::var_os(ACCEPT).is_some() {
+        write_json(&file, &current);
     }
+    assert!(read_json(&file) == current, "run `make generate`");
 }
 
 #[test]
@@ -227,6 +230,21 @@ fn versions() -> Vec<PathBuf> {
     let versions: Vec<PathBuf> = versions.map(|version| version.expect("a directory").path()).collect();
     assert!(!versions.is_empty(), "no version has recorded files: run `make fixtures`");
     versions
+}
+
+/// The releases whose peers and files this version must understand completely.
+fn compatible_versions() -> impl Iterator<Item = PathBuf> {
+    versions().into_iter().filter(|version| version.join(FRAMES).exists())
+}
+
+/// A directory with the frames and the facts of this version.
+fn recorded_now() -> TempDir {
+    let own = tempfile::tempdir().expect("a directory");
+    let key = Keypair::generate_ed25519().to_protobuf_encoding().expect("an ed25519 key");
+    fs::create_dir(own.path().join(STATE)).expect("our own directory");
+    fs::write(own.path().join(STATE).join("identity.key"), key).expect("our own directory");
+    record_frames(own.path());
+    own
 }
 
 /// The recorded frames, with their times.

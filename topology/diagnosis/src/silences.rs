@@ -7,7 +7,6 @@ use topology::model::fact::{LabelSilence, Site};
 use topology::model::kind::{Kind, Tag};
 pub use topology::problem::{Cause, Silence, SilenceKind};
 use topology::{Cluster, HostId, Timestamp};
-use utoipa::ToSchema;
 
 use crate::endpoint::qualified;
 use crate::problem::Problem;

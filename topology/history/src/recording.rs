@@ -56,8 +56,9 @@ use store::Store;
 
 static SCHEMA: Schema = Schema {
     application_id: i32::from_be_bytes(*b"ScRe"),
-    oldest_version: 1,
-    migrations: &[|file| file.execute_batch(schema::VERSION_1)],
+    // Version 1 is from before 0.5, and has facts in other formats.
+    oldest_version: 2,
+    migrations: &[|_| Ok(()), |file| file.execute_batch(schema::VERSION_2)],
     delete_oldest: retention::delete_oldest,
 };
 

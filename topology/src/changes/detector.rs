@@ -197,7 +197,6 @@ impl Comparer<'_> {
         let runs = new.phase == Phase::Running;
         let is_same_run = old.started_at.is_some() && old.started_at == container.started_at;
         let has_restarted = new.has_started_since(old) || (runs && !ran && !is_same_run);
-        // Files of older versions have no exits.
         let could_exit = !old.has_exited && (ran || self.containers.seen.contains(id));
         let has_new_exit = (new.has_exited && could_exit)
             || (has_restarted && new.exit.map(|exit| exit.at) != old.exit.map(|exit| exit.at));

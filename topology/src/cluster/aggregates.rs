@@ -115,7 +115,6 @@ fn public_networks(claims: &AddressClaims) -> BTreeSet<IpNetwork> {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AggregatedAddresses {
     /// At most [`LISTED_MAX`] aggregates.
-    #[serde(rename = "sums")]
     pub aggregates: Vec<AggregateContent>,
 }
 

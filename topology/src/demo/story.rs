@@ -122,7 +122,6 @@ impl Demo {
                 destination: format!("{}:{}", address(server.number), server.service.port.unwrap_or_default()),
                 server: endpoint(host, server),
                 server_host: String::new(),
-                server_change: String::new(),
                 is_host_lost: false,
                 has_worked: true,
                 lost: Vec::new(),

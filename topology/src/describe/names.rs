@@ -43,8 +43,7 @@ pub struct NamedContainer {
     /// The name of its workload: `shop/api`. Absent if no orchestrator has started it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workload: Option<String>,
-    /// The subject of its problems: `shop/api` or `db1/redis`. Older versions send none.
-    #[serde(default)]
+    /// The subject of its problems: `shop/api` or `db1/redis`.
     pub subject: String,
     /// As in the search: `created`, `running`, `exited`, …
     pub state: String,

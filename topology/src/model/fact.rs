@@ -150,11 +150,10 @@ pub struct InterfaceAddress {
     pub address: IpAddr,
     /// Length of the network's prefix, in bits.
     pub prefix: u8,
-    /// Whether a default route leaves through the interface. Older peers do not report this.
+    /// Whether a default route leaves through the interface.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_default_route: bool,
-    /// Whether the interface sends through another one, and so is in the network of that one: macvlan, ipvlan or VLAN. Older peers do
-    /// not report this.
+    /// Whether the interface sends through another one, and so is in the network of that one: macvlan, ipvlan or VLAN.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_subinterface: bool,
 }
@@ -848,8 +847,8 @@ pub struct RemoteName {
     /// Names that programs of this host looked up and that resolved to the address. At most [`REMOTE_NAMES_MAX`].
     #[serde(default)]
     pub names: Vec<String>,
-    /// For each of `names`, the network namespaces that received it in a DNS answer. Older peers do not send this list. Then
-    /// the receivers are unknown, and the names count for all connections of the host.
+    /// For each of `names`, the network namespaces that received it in a DNS answer. If this list is empty,
+    /// the names count for all connections of the host.
     #[serde(default)]
     pub receivers: Vec<BTreeSet<Netns>>,
     /// Name from a reverse lookup. A forward lookup of this name returned the address.

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Each row has a kind, its class, its weight and its tags. A kind that logs can report also has the usual words for it. The aliases are names of 0.3.0.
+/// Each row has a kind, its class, its weight and its tags. A kind that logs can report also has the usual words for it.
 macro_rules! kinds {
     ($($(#[$attribute:meta])* $kind:ident: $class:ident, $weight:ident, [$($tag:ident),*] $(, $words:literal)?;)*) => {
         /// The kind of a fault. Later versions add kinds.
@@ -55,9 +55,7 @@ kinds! {
     // Limits.
     ConntrackFull:        Other,      Cause,         [Harmful];
     DiskFilling:          Other,      Harmless,      [];
-    #[serde(alias = "out-of-space")]
     DiskFull:             Other,      Cause,         [Harmful, Storage], "no space left on device";
-    #[serde(alias = "too-many-files")]
     FilesFull:            Other,      CauseOrEffect, [Harmful], "too many open files";
     InodesFull:           Other,      Cause,         [Harmful, Storage];
     MemoryFull:           Other,      CauseOrEffect, [Harmful];
@@ -69,16 +67,13 @@ kinds! {
     Disconnected:         Other,      Cause,         [];
     FailingClient:        Other,      Sign,          [];
     FailingDestination:   Other,      Harmless,      [];
-    #[serde(alias = "name-not-resolved")]
     LookupFailed:         Other,      Sign,          [], "name resolution failed";
     RecordMissing:        Other,      Cause,         [];
     Refused:              Other,      Sign,          [];
     TrafficAnomaly:              Other,      Sign,          [Vague];
     StaleAddress:         Other,      Cause,         [];
-    #[serde(alias = "timeout")]
     TimedOut:             Other,      Sign,          [LostPackets], "timed out";
     Unacknowledged:       Other,      CauseOrEffect, [LostPackets];
-    #[serde(alias = "connection-failed")]
     Unreachable:          Other,      Sign,          [LostPackets], "connection failed";
     WrongDestination:     Other,      CauseOrEffect, [];
     // Requests.
@@ -89,7 +84,6 @@ kinds! {
     Slow:                 Degraded,   Sign,          [];
     // Further errors in responses and in logs.
     AddressInUse:         Other,      CauseOrEffect, [], "address already in use";
-    #[serde(alias = "bad-certificate")]
     CertificateRejected:  Other,      Sign,          [], "bad certificate";
     HandshakeFailed:      Other,      Sign,          [];
     IncompatibleData:     Other,      Sign,          [], "incompatible data";

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::fact::{
     Container, Difference, Fact, FieldChange, Image, Object, ObjectChange, ObjectKind, OmittedEntries, Process,
-    SettingList, SymptomKind, TroubleKind,
+    SettingList, TroubleKind,
 };
 use super::workload::programs::{PROGRAM, executable};
 
@@ -33,13 +33,6 @@ impl Redaction {
             Fact::Container(container) => self.redact_container(container),
             Fact::Image(image) => self.redact_image(image),
             Fact::Process(process) => self.redact_process(process),
-            // A change can name variables.
-            Fact::Symptom(symptom) if self.env => {
-                symptom.change.clear();
-                if let SymptomKind::Failing(edge) = &mut symptom.kind {
-                    edge.server_change.clear();
-                }
-            }
             Fact::Workload(report) => {
                 for change in &mut report.changes {
                     change.differences.retain(|difference| match difference {

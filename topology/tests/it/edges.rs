@@ -215,7 +215,7 @@ fn an_edge_has_details_of_all_its_connections() {
             "eBPF",
             "conntrack"
           ],
-          "toldBy": [
+          "reportedBy": [
             "a"
           ]
         }

@@ -290,7 +290,6 @@ fn fact_change(cluster: &Cluster, host: &HostId, change: Change) -> Option<FactC
                 is_outage: false,
                 is_early: false,
                 quiet_since: None,
-                change: String::new(),
                 servers: Vec::new(),
             })))
         }

@@ -1,7 +1,6 @@
 //! Tokens and login links.
 
-use access::AccessTokenId;
-use access::Role;
+use access::{AccessTokenId, Role};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -20,7 +19,6 @@ pub const PERSON_HEADER: &str = "x-scope-person";
 #[serde(rename_all = "camelCase")]
 pub struct LoginStatus {
     /// The role. `null` if the caller may not even see the map. Each host can have a lower limit.
-    #[serde(rename = "level")]
     pub role: Option<Role>,
     /// The ID of the token.
     pub id: Option<AccessTokenId>,
@@ -122,7 +120,6 @@ pub struct DeviceConfirmation {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct NewLogin {
     /// The role.
-    #[serde(rename = "level")]
     pub role: Role,
     /// The end of the token. The default is in 30 days, the limit in 366 days.
     pub expires: Option<Timestamp>,
@@ -139,7 +136,6 @@ pub struct LoginLink {
     /// The ID of the token.
     pub id: AccessTokenId,
     /// Its role.
-    #[serde(rename = "level")]
     pub role: Role,
     /// Its end.
     pub expires: Timestamp,

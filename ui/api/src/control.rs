@@ -10,7 +10,6 @@ use utoipa::ToSchema;
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct HostRole {
     /// The role of the caller there.
-    #[serde(rename = "level")]
     pub role: Option<Role>,
     /// The highest role that the host allows (`--controls`).
     pub limit: Role,
@@ -22,15 +21,6 @@ pub struct HostRole {
 pub struct Nonce {
     /// Valid for 60 s.
     pub nonce: String,
-    /// Whether the host accepts proofs of delegated keys, and names of people in proofs. Always true; 0.3.0 checks it.
-    #[serde(default)]
-    pub accepts_delegation: bool,
-    /// Whether `exec` has the parameters `user`, `workdir` and `env`. Always true; 0.3.0 checks it.
-    #[serde(default)]
-    pub accepts_exec_options: bool,
-    /// Whether `logs` has the parameters `grep`, `level`, `until` and `outline`. Always true; 0.3.0 checks it.
-    #[serde(default)]
-    pub accepts_log_search: bool,
 }
 
 /// An action that is possible in the current state.

@@ -77,7 +77,7 @@ pub struct HostEvent {
     pub id: HostId,
     /// Its name.
     pub name: String,
-    /// `silent` or `answering`.
+    /// `silent` or `responding`.
     pub state: String,
     /// Why it is silent.
     pub reason: Option<String>,

@@ -79,7 +79,7 @@ const READING: [&str; 9] = [
     "/checks",
     "/history/metrics",
     "/history/trends",
-    "/history/answer",
+    "/history/changes",
     "/history/events",
 ];
 

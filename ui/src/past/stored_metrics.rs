@@ -22,9 +22,10 @@ use topology::cluster::HostEntry;
 use topology::model::clock_offset::ClockOffset;
 use topology::model::fact::{Container, SymptomEndpoint};
 use topology::model::workload::Workload;
-use topology::replica_metrics;
 use topology::view::{Projection, condition};
-use topology::{Cluster, ContainerId, HostId, HostLiveness, MetricSample, NodeId, NodeSubject, Timestamp, ViewKind};
+use topology::{
+    Cluster, ContainerId, HostId, HostLiveness, MetricSample, NodeId, NodeSubject, Timestamp, ViewKind, replica_metrics,
+};
 
 use super::{PastError, Period, marks};
 use crate::http::client::Client;
@@ -35,8 +36,7 @@ use crate::http::time_parameter::optional_time;
 use crate::past::PastApi;
 use crate::past::stores::History;
 use crate::past::time::PastTime;
-use crate::server::MapHosts;
-use crate::server::clock;
+use crate::server::{MapHosts, clock};
 use crate::views::error::ViewError;
 use crate::views::params::kind;
 
@@ -325,9 +325,6 @@ async fn ask<T: DeserializeOwned>(api: &PastApi, host: &HostId, path: String) ->
         status if status.is_success() => {}
         status if status == ErrorCode::NoHistory.status() => {
             return Err("the host runs with --history 0".to_owned());
-        }
-        status if status == ErrorCode::NoRoute.status() => {
-            return Err("the host runs an older version of scope".to_owned());
         }
         status => return Err(format!("the host responded with the status {status}")),
     }

@@ -12,9 +12,9 @@ use crate::http::error::ApiError;
 use crate::http::params::Params;
 
 /// For peers: the rows of one host for a query.
-#[utoipa::path(get, path = "/api/hosts/{host}/history/answer", responses((status = 200, body = Object)))]
+#[utoipa::path(get, path = "/api/hosts/{host}/history/changes", responses((status = 200, body = Object)))]
 pub(crate) async fn rows(State(api): State<Arc<QueryApi>>, Params(query): Params) -> Result<Response, ApiError> {
-    Ok(json(TableRoute::Response.read(&api.tables, &api.server.about.id, &query).await?))
+    Ok(json(TableRoute::Changes.read(&api.tables, &api.server.about.id, &query).await?))
 }
 
 /// For peers: the recent changes of one host.

@@ -45,7 +45,7 @@ async fn shown(body: Option<String>) -> (Vec<Value>, Value) {
 #[tokio::test]
 async fn an_edge_shows_the_addresses_of_a_valid_response_and_otherwise_the_aggregate() {
     let content = json!({ "flow": aggregate(), "addresses": [["203.0.113.1", { "opened": 1 }]], "more": 4, "rest": { "opened": 9 } });
-    let valid = json!({ "sums": [content] }).to_string();
+    let valid = json!({ "aggregates": [content] }).to_string();
     assert_eq!(shown(Some(valid.clone())).await, (vec![json!("other addresses"), json!("203.0.113.1")], json!(4)));
     for body in [None, Some("<html>".to_owned()), Some(valid + &" ".repeat(2 << 20))] {
         assert_eq!(shown(body).await, (vec![json!("other addresses")], Value::Null));

@@ -14,7 +14,6 @@ const AT: Timestamp = Timestamp(1_795_339_800_000);
 fn figures(sent: u64) -> MetricBlock {
     MetricBlock::Flows(FlowMetrics {
         requests: Vec::new(),
-        request_details: Vec::new(),
         at: AT,
         serials: vec![1],
         open: vec![3],
@@ -49,7 +48,7 @@ async fn an_edge_has_details_even_if_options_hide_it() {
         "source": { "id": format!("{};<container>", id('a')), "label": "client", "labelMinor": "a" },
         "target": { "id": format!("{};<container>", id('b')), "label": "web", "labelMinor": "a" },
         "relations": [{
-            "protocol": "tcp", "port": 80, "address": "10.0.0.3", "toldBy": ["a"],
+            "protocol": "tcp", "port": 80, "address": "10.0.0.3", "reportedBy": ["a"],
             "client": { "label": "wget (2)", "host": "a", "node": "peer-a;2", "topology": "processes" },
             "server": { "label": "nginx (3)", "host": "a", "node": "peer-a;3", "topology": "processes" },
         }],

@@ -46,7 +46,7 @@ async fn the_acting_host_checks_the_token_and_acts() {
     let refused = ask(&entry, &acting, "POST", &stop, &host_key("peer-a").sign(&login(Role::Host))).await;
     assert_eq!((refused.status.as_u16(), error(&refused).contains("`sudo scope login` on b")), (401, true));
     let access = ask(&entry, &acting, "GET", "access", &host_key("peer-a").sign(&login(Role::Host))).await.json();
-    assert_eq!(access, json!({ "level": "view", "limit": "host" }));
+    assert_eq!(access, json!({ "role": "view", "limit": "host" }));
 
     assert_eq!(acting.fake.take_actions(), [format!("Stop {WEB}")]);
     assert!(entry.fake.take_actions().is_empty());
@@ -135,19 +135,19 @@ async fn a_hostile_host_cannot_send_scripts_to_the_browser() {
 async fn a_host_that_people_only_look_at_does_not_see_their_token() {
     let (mesh, entry, acting) = start(HostOptions::default()).await;
     let token = bearer(&session(Role::Lifecycle));
-    let headers = [("authorization", &*token), ("cookie", "secret=1"), ("x-scope-level", "host")];
+    let headers = [("authorization", &*token), ("cookie", "secret=1"), ("x-scope-role", "host")];
     let container = format!("containers/{WEB}/actions");
     for path in ["access", "actions", "processes/2/actions", &container] {
         let asked = respond(&mesh, "peer-x", ["HTTP/1.1 204 No Content\r\n\r\n"]);
         entry.served.ask("GET", &format!("/api/hosts/peer-x/{path}"), &headers).await;
         let request = asked.await.expect("a request").to_lowercase();
         assert!(!request.contains("v4.public") && !request.contains("cookie"), "{request}");
-        assert!(request.contains("x-scope-level: lifecycle\r\n"), "{request}");
+        assert!(request.contains("x-scope-role: lifecycle\r\n"), "{request}");
     }
 
     // The other host uses this role only to enable buttons. It does not use it when it has to act.
     let access = entry.served.ask("GET", &acting.path("access"), &headers).await.json();
-    assert_eq!(access["level"], "lifecycle");
+    assert_eq!(access["role"], "lifecycle");
     let actions = entry.served.ask("GET", &acting.path(&container), &headers).await.json();
     let is_allowed = |id: &str| {
         let action = actions.as_array().expect("a list").iter().find(|action| action["id"] == id);
@@ -157,10 +157,10 @@ async fn a_host_that_people_only_look_at_does_not_see_their_token() {
     let from = HostId::new("peer-a").expect("an id");
     let stream = mesh.open(&from, "peer-b").await.expect("a stream");
     let stop = acting.path(&format!("containers/{WEB}/stop"));
-    let response = ask_on(stream, "POST", &stop, &[("host", "a"), ("x-scope-level", "host")], "").await;
+    let response = ask_on(stream, "POST", &stop, &[("host", "a"), ("x-scope-role", "host")], "").await;
     assert_eq!((response.status.as_u16(), acting.fake.take_actions().len()), (401, 0));
     // Only members of the mesh can send a role.
-    let own = acting.served.ask("GET", &acting.path("access"), &[("x-scope-level", "host")]).await;
+    let own = acting.served.ask("GET", &acting.path("access"), &[("x-scope-role", "host")]).await;
     assert_eq!(own.status.as_u16(), 401);
 }
 
@@ -309,7 +309,7 @@ async fn a_token_for_all_hosts_only_views_and_is_not_passed_on() {
     let token = operator_key(MESH).sign(&login(Role::Host));
     let logs = format!("containers/{WEB}/logs");
     for through in [&entry, &acting] {
-        assert_eq!(ask(through, &acting, "GET", "access", &token).await.json()["level"], "view");
+        assert_eq!(ask(through, &acting, "GET", "access", &token).await.json()["role"], "view");
         assert_eq!(ask(through, &acting, "GET", &logs, &token).await.status.as_u16(), 403);
     }
     let asked = respond(&mesh, "peer-x", ["HTTP/1.1 204 No Content\r\n\r\n"]);

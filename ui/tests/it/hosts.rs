@@ -215,7 +215,7 @@ impl TestHost {
 
     /// Creates a one-time code.
     pub(crate) async fn code(&self, role: Role) -> String {
-        let response = self.ask_as_root("POST", "/api/logins", &json!({ "level": role })).await;
+        let response = self.ask_as_root("POST", "/api/logins", &json!({ "role": role })).await;
         response.json()["code"].as_str().expect("a code").to_owned()
     }
 

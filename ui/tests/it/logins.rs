@@ -47,7 +47,7 @@ fn error(response: &Response) -> String {
 #[tokio::test]
 async fn a_login_link_works_once_and_gives_a_token_of_its_role() {
     let host = start(HostOptions::default()).await;
-    let link = host.ask_as_root("POST", "/api/logins", &json!({ "level": "lifecycle" })).await.json();
+    let link = host.ask_as_root("POST", "/api/logins", &json!({ "role": "lifecycle" })).await.json();
     let code = link["code"].as_str().expect("a code");
     let token = redeem(&host, code, &[]).await.json()["token"].as_str().expect("a token").to_owned();
     let again = redeem(&host, code, &[]).await;
@@ -56,7 +56,7 @@ async fn a_login_link_works_once_and_gives_a_token_of_its_role() {
     let authorization = bearer(&token);
     let status = host.served.ask("GET", "/api/login", &[("authorization", &authorization)]).await.json();
     let want = json!({
-        "level": "lifecycle", "id": link["id"], "expires": link["expires"], "isEncrypted": true, "httpsPort": null,
+        "role": "lifecycle", "id": link["id"], "expires": link["expires"], "isEncrypted": true, "httpsPort": null,
         "hasOperator": true,
     });
     assert_eq!(status, want);
@@ -83,7 +83,7 @@ async fn without_a_token_the_role_depends_on_the_mesh() {
     for (view_without_login, role) in [(false, Value::Null), (true, json!("view"))] {
         let host = start(HostOptions { view_without_login, ..HostOptions::default() }).await;
         let status = host.served.get("/api/login").await.json();
-        assert_eq!(status["level"], role);
+        assert_eq!(status["role"], role);
         let status = host.served.get("/api/topology/hosts").await.status;
         assert_eq!(status.as_u16(), if view_without_login { 200 } else { 401 });
     }
@@ -101,7 +101,7 @@ async fn the_limit_of_a_host_does_not_hide_what_a_token_allows_on_others() {
         let host = start(HostOptions { limit: Role::View, has_operator_key, ..HostOptions::default() }).await;
         let token = bearer(&token);
         let status = host.served.ask("GET", "/api/login", &[("authorization", &token)]).await.json();
-        assert_eq!(status["level"], role, "{has_operator_key}");
+        assert_eq!(status["role"], role, "{has_operator_key}");
     }
 }
 
@@ -162,7 +162,7 @@ async fn one_port_speaks_http_and_https() {
     let stream = TlsConnector::from(Arc::new(config)).connect(name, stream).await.expect("a handshake");
     let status = ask_on(stream, "GET", "/api/login", &[("host", "localhost")], "").await.json();
     assert_eq!((&status["isEncrypted"], &status["httpsPort"]), (&json!(true), &json!(host.served.address.port())));
-    let link = host.ask_as_root("POST", "/api/logins", &json!({ "level": "exec" })).await.json();
+    let link = host.ask_as_root("POST", "/api/logins", &json!({ "role": "exec" })).await.json();
     assert_eq!(link["fingerprint"], fingerprint);
 }
 
@@ -241,7 +241,7 @@ async fn a_read_only_copy_only_views_and_ends_with_its_token_or_its_operator_key
     let original = session(Role::Exec);
     let copy = copy_of(&original).await;
     let mut want = ask("GET", "/api/login", &original).await.json();
-    want["level"] = json!("view");
+    want["role"] = json!("view");
     assert_eq!(ask("GET", "/api/login", &copy).await.json(), want);
     assert_eq!(copy_of(&copy).await, copy);
     let listed = host.ask_as_root("GET", &host.path("logins"), &Value::Null).await.json();
@@ -392,7 +392,7 @@ async fn a_client_can_wait_for_the_result_of_a_slow_change() {
 async fn no_token_lasts_longer_than_a_year() {
     let host = start(HostOptions::default()).await;
     let expires = Timestamp::now() + jiff::SignedDuration::from_hours(368 * 24);
-    let link = host.ask_as_root("POST", "/api/logins", &json!({ "level": "host", "expires": expires })).await;
+    let link = host.ask_as_root("POST", "/api/logins", &json!({ "role": "host", "expires": expires })).await;
     assert_eq!(link.status.as_u16(), 400);
     for key in [&host.key, &operator_key(MESH)] {
         let token = bearer(&key.sign(&TokenClaims { expires, ..login(Role::View) }));

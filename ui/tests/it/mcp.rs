@@ -105,7 +105,6 @@ async fn a_container_its_workload_and_its_host_have_the_same_failing_connection(
         server,
         server_host: "a".into(),
         is_host_lost: false,
-        server_change: String::new(),
         has_worked: true,
         lost: Vec::new(),
     };

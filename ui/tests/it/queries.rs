@@ -274,7 +274,7 @@ async fn a_peer_gets_only_the_history_of_the_host_that_it_asks() {
         let stream = mesh.open(&host_id("b"), "peer-a").await.expect("a stream");
         ask_on(stream, "GET", &format!("/api/{path}"), &[("host", "a")], "").await.status
     };
-    assert_eq!(status("hosts/peer-a/history/answer").await, StatusCode::OK);
+    assert_eq!(status("hosts/peer-a/history/changes").await, StatusCode::OK);
     let recording = ["history", "history/map", "history/metrics/hosts/x"];
     let moments = ["report?timestamp=1m", "topology/hosts?timestamp=1m", "live?topology=hosts&timestamp=1m"];
     for path in ["changes", "events"].into_iter().chain(recording).chain(moments) {

@@ -8,8 +8,8 @@ import { mock, open, url } from "./mock-fixture.mjs";
 import { container, hostNode } from "./synthetic.mjs";
 
 /** Opens the page with a token, and the details of a container. */
-async function openAs(level, label = "web") {
-  await open(`#token=${level}`);
+async function openAs(role, label = "web") {
+  await open(`#token=${role}`);
   await select(label);
 }
 

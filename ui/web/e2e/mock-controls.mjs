@@ -5,8 +5,8 @@
 import { sendJson } from "./mock-json.mjs";
 
 /** Each role includes the roles before it. */
-const LEVELS = ["view", "logs", "lifecycle", "exec", "host"];
-const includes = (level, needed) => LEVELS.indexOf(level) >= LEVELS.indexOf(needed);
+const ROLES = ["view", "logs", "lifecycle", "exec", "host"];
+const includes = (role, needed) => ROLES.indexOf(role) >= ROLES.indexOf(needed);
 
 /** Sub-protocols of WebSockets: `auth/credentials.rs`, `terminal.rs`. */
 const TOKEN_PROTOCOL = "base64url.bearer.authorization.scope.";
@@ -137,9 +137,9 @@ export class MockControls {
       throw new Refusal(502, `cannot reach ${host}: it does not respond (addresses: 192.0.2.11:4030)`);
     const route = ROUTES.find(([method, pattern]) => method === request.method && pattern.test(rest));
     if (!route) throw new Refusal(404, `/${path} does not exist; see /api/openapi.json for all routes`);
-    const [, pattern, level, handler] = route;
+    const [, pattern, role, handler] = route;
     const caller = this.caller(request);
-    const refusal = this.refusal(caller, level);
+    const refusal = this.refusal(caller, role);
     if (refusal) throw refusal;
     return { caller, handler, ids: pattern.exec(rest).slice(1) };
   }
@@ -149,29 +149,29 @@ export class MockControls {
     const protocols = (headers["sec-websocket-protocol"] ?? "").split(/, */);
     const encoded = protocols.find((name) => name.startsWith(TOKEN_PROTOCOL))?.slice(TOKEN_PROTOCOL.length);
     const token = encoded ? Buffer.from(encoded, "base64url").toString() : headers["x-scope-token"];
-    return { level: token ?? "view", isLoggedIn: token !== undefined };
+    return { role: token ?? "view", isLoggedIn: token !== undefined };
   }
 
-  /** Why a caller may not do something: `Caller::check_level` in `logins.rs`. `null` if the caller may do it. */
-  refusal({ level, isLoggedIn }, needed) {
+  /** Why a caller may not do something: `Caller::check_role` in `logins.rs`. `null` if the caller may do it. */
+  refusal({ role, isLoggedIn }, needed) {
     if (!includes(this.limit, needed))
       return new Refusal(
         403,
         `${HOST} limits everybody to the role ${this.limit}; to change this, start its peer with \`--controls ${needed}\``,
       );
-    if (includes(level, needed)) return null;
+    if (includes(role, needed)) return null;
     return isLoggedIn
       ? new Refusal(
           403,
-          `this needs a token with the role ${needed}, and yours has the role ${level}; run \`scope login --role ${needed}\``,
+          `this needs a token with the role ${needed}, and yours has the role ${role}; run \`scope login --role ${needed}\``,
         )
       : new Refusal(401, `this needs a token: run \`sudo scope login\` on ${HOST} and open the link`);
   }
 
   login(response, { request }) {
-    const { level, isLoggedIn } = this.caller(request);
+    const { role, isLoggedIn } = this.caller(request);
     sendJson(request, response, 200, {
-      level,
+      role,
       id: isLoggedIn ? "4f5e6a7b8c9d0e1f" : null,
       isEncrypted: true,
     });
@@ -186,9 +186,9 @@ export class MockControls {
   /** Actions as in `host_api/actions.rs`. `controlsHost` says why a terminal in the container can control the host. */
   actions(caller, ids, controlsHost) {
     return ids.map((id) => {
-      const [label, level, needsConfirmation] = ACTIONS[id];
+      const [label, role, needsConfirmation] = ACTIONS[id];
       const why = id === "exec" || id === "attach" ? controlsHost : undefined;
-      const refusal = this.refusal(caller, why ? "host" : level)?.message ?? "";
+      const refusal = this.refusal(caller, why ? "host" : role)?.message ?? "";
       const reason = refusal && why ? `${why}: ${refusal}` : refusal;
       return { id, label, isAllowed: reason === "", reason, needsConfirmation };
     });

@@ -10,15 +10,11 @@ function seriesOf(...seconds: number[]): Series {
   return { samples: seconds.map((second) => ({ atMs: 1000 * second, value: second })), label: "" };
 }
 
-test("the address keeps an id with its separators, and a link of 0.3 opens its first node", () => {
+test("the address keeps an id with its separators", () => {
   const card = { topologyId: "containers", id: "a,b~c%2c;<container>" };
   const hash = formatHash({ ...EMPTY_VIEW, settings: { charts: formatCharts(card) } });
   expect(parseCharts(parseHash(hash).settings.charts ?? "")).toEqual(card);
-  expect(["hosts~load1~a,hosts~load1~b", "~~", "hosts"].map(parseCharts)).toEqual([
-    { topologyId: "hosts", id: "a" },
-    null,
-    null,
-  ]);
+  expect(["~~", "hosts"].map(parseCharts)).toEqual([null, null]);
 });
 
 test("in a stack, a workload that does not run has no height", () => {

@@ -95,7 +95,7 @@ test("a relation shows address translation and the hosts that report it", () => 
         via: "10.0.0.2:8080",
         masquerade: "10.0.0.1",
         confirmed: false,
-        toldBy: ["alpha"],
+        reportedBy: ["alpha"],
         retransmits: 1,
       }),
     ],

@@ -86,7 +86,7 @@ test("an edge is parsed with its relations, and unknown values are null", () => 
         client: { label: "curl (1)", host: "alpha", node: "p;1", topology: "processes" },
         server: { label: "nginx", node: "p;2" },
         via: "10.0.0.2:8080",
-        toldBy: ["alpha", "beta"],
+        reportedBy: ["alpha", "beta"],
       },
       {},
       null,

@@ -31,10 +31,10 @@ function silence(kind: string, from: string): Silence {
 }
 
 /** A page of the host `b`. */
-function writer(level: string, isHosted = false, probes = PROBES): Writer {
+function writer(role: string, isHosted = false, probes = PROBES): Writer {
   const state = { probes, peer: parsePeer({ id: "b" }), silences: [], clockOffsetMs: 0 };
   const session = { state, screen: "", isPast: false };
-  return { session, account: { isHosted, status: { level } } } as unknown as Writer;
+  return { session, account: { isHosted, status: { role } } } as unknown as Writer;
 }
 
 /** Responds to all requests, and returns the list of their addresses. */

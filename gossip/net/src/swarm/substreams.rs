@@ -1,4 +1,4 @@
-//! The libp2p protocol `/scope/sync/2`. This module opens and accepts substreams, and reports the connection of each
+//! The libp2p protocol `/scope/sync/3`. This module opens and accepts substreams, and reports the connection of each
 //! substream. [`link`](super::link) reads and writes the frames.
 //!
 //! The crate `libp2p-stream` is not used, because it does not report the connection of a substream, and opens
@@ -20,7 +20,7 @@ use libp2p::swarm::{
 use gossip::PeerId;
 
 /// Name and version of the protocol between neighbours. Version 1 had another state hash and another encoding of facts.
-pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/scope/sync/2");
+pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/scope/sync/3");
 
 /// An event about a substream.
 #[derive(Debug)]

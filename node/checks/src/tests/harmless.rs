@@ -25,15 +25,7 @@ fn ended(container: Container, cause: ExitCause) -> Fact {
     Fact::Container(Container { state: ContainerState::Exited(137), last_exit, ..container })
 }
 
-impl World {
-    fn restart_as_version_0_4(&mut self) {
-        let mut saved = serde_json::to_value(self.checker.saved()).unwrap();
-        for monitor in saved["monitors"].as_object_mut().unwrap().values_mut() {
-            monitor.as_object_mut().unwrap().remove("is_allowed").unwrap();
-        }
-        self.checker = Checker::new(own(), &CONFIG, serde_json::from_value(saved).unwrap(), Timing::REAL, self.now.at);
-    }
-}
+impl World {}
 
 fn at_traefik(path: &str) -> String {
     format!("https://shop.test{path} at 10.0.0.1:443")
@@ -86,10 +78,9 @@ fn a_request_that_could_reach_another_container_needs_its_consent() {
 }
 
 #[test]
-fn a_limited_route_is_not_called_after_a_crash_even_if_an_older_version_has_called_it() {
+fn a_limited_route_is_not_called_after_a_crash() {
     let mut world = World::with(routed("hook", HOOK, "/hooks/deploy"));
     world.requests();
-    world.restart_as_version_0_4();
     let hook = || routed("hook", HOOK, "");
     for fact in [ended(hook(), ExitCause::OutOfMemory), Fact::Container(hook()), ended(hook(), ExitCause::OutOfMemory)]
     {
@@ -113,7 +104,6 @@ fn an_outage_at_the_root_goes_on_after_an_upgrade() {
     let mut world = World::usually(200);
     world.put(ended(application("shop"), ExitCause::OutOfMemory));
     world.run(200, 404);
-    world.restart_as_version_0_4();
     world.run(200, 404);
     assert_eq!(world.state(), Down);
 }

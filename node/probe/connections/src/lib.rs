@@ -75,13 +75,13 @@ const SOCKET_SCAN_INTERVAL: Duration = Duration::from_secs(1);
 /// CPU budget, as a share of one CPU.
 const BUDGET: f64 = 0.015;
 
-/// Interval between two gauge blocks while no connection opens or ends.
+/// Interval between two metric blocks while no connection opens or ends.
 const METRICS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The minimum time between two gauge blocks is this value times the number of flows. Each block contains all flows, so the
+/// The minimum time between two metric blocks is this value times the number of flows. Each block contains all flows, so the
 /// minimum time limits the traffic. For example, 100 flows take about two kilobytes per second.
 const METRICS_GAP_PER_FLOW: Duration = Duration::from_millis(10);
-/// If a new flow has no metrics yet, the minimum time between two gauge blocks is at most this value.
+/// If a new flow has no metrics yet, the minimum time between two metric blocks is at most this value.
 const METRICS_GAP_MAX: Duration = Duration::from_secs(2);
 
 /// The first scan waits at most this long for the first process table. Without that table, the process of a connection

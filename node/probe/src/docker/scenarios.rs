@@ -148,10 +148,10 @@ impl Probe {
 
     async fn metrics(&mut self, want: impl Fn(&ContainerMetrics) -> bool) {
         // Metrics arrive all the time, so a time limit for each update would never expire. This limit covers the whole loop.
-        in_time("gauges", async {
+        in_time("metrics", async {
             loop {
                 if let ProbeUpdate::MetricBlock(SourceId::Docker, MetricBlock::Containers(block)) =
-                    self.update("gauges").await
+                    self.update("metrics").await
                     && want(&block)
                 {
                     return;

@@ -55,7 +55,7 @@ fn a_recorded_host_is_published_once() {
     };
     assert_eq!(published, want);
     assert_eq!(round.status.state, SourceState::Ok);
-    let figures = metrics(&round).expect("gauges");
+    let figures = metrics(&round).expect("metrics");
     assert_eq!((figures.cpu, figures.memory_kib, figures.load1), (0, 1_500_000, 52));
     assert_eq!(host(&probe.round(now)), None, "nothing has changed");
 }
@@ -75,7 +75,7 @@ fn busy_time_is_measured_between_rounds() {
     // In 2 s two CPUs have 400 ticks. 100 of them were not idle.
     tree.edit("stat", "cpu  10000 200 5000 80000", "cpu  10060 200 5040 80300");
     let second = ClockReading { clock: first.clock + Duration::from_secs(2), ..first };
-    assert_eq!(metrics(&probe.round(second)).expect("gauges").cpu, 2500);
+    assert_eq!(metrics(&probe.round(second)).expect("metrics").cpu, 2500);
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn the_values_of_this_machine_are_plausible() {
     assert!(!host.name.is_empty() && !host.kernel.is_empty() && host.cpus >= 1, "{host:?}");
     assert!(host.memory_bytes > 64 << 20 && host.netns.is_some(), "{host:?}");
     assert!(host.booted_at > Timestamp(1_000_000_000_000) && host.booted_at < read_clocks().at, "{host:?}");
-    let figures = metrics(&round).expect("gauges");
+    let figures = metrics(&round).expect("metrics");
     assert!(figures.memory_kib > 0 && figures.memory_kib * 1024 < host.memory_bytes, "{figures:?}");
 }
 

@@ -156,7 +156,7 @@ fn containers_are_found_and_measured_by_their_cgroups() {
     ];
     assert_eq!(rows, want);
     assert_eq!(found[WEB].started_at, Some(Timestamp(1_795_339_800_000 + 200_000)));
-    let (_, metrics) = scanned.metrics.expect("gauges");
+    let (_, metrics) = scanned.metrics.expect("metrics");
     assert_eq!(metrics.containers, [id(WEB).prefix(), id(REDIS).prefix()]);
     assert_eq!(metrics.memory_kib, [(20_971_520 - 10_485_760) / 1024, (33_554_432 - 2_097_152) / 1024]);
     assert_eq!(metrics.memory_max_kib, [262_144, 8_000_000], "the host's memory where there is no limit");
@@ -185,7 +185,7 @@ fn without_a_memory_controller_the_cpu_is_still_measured() {
     let now = read_clocks();
     scan.scan_once(now, &none());
     tree.write(&format!("{of_web}/cpu.stat"), b"usage_usec 9000000000\n");
-    let (_, metrics) = scan.scan_once(later(now, BEAT), &none()).metrics.expect("gauges");
+    let (_, metrics) = scan.scan_once(later(now, BEAT), &none()).metrics.expect("metrics");
     let row = metrics.containers.binary_search(&id(WEB).prefix()).expect("a row");
     assert_eq!((metrics.cpu[row], metrics.memory_kib[row]), (10_000, 0));
 }
@@ -200,7 +200,7 @@ fn without_viewers_every_fifth_scan_measures_a_container() {
         tree.write(&file, format!("usage_usec {used_ms}000\n").as_bytes());
         now = later(now, BEAT);
         scan.set_watched(is_watched);
-        let (_, metrics) = scan.scan_once(now, &none()).metrics.expect("gauges");
+        let (_, metrics) = scan.scan_once(now, &none()).metrics.expect("metrics");
         metrics.cpu[metrics.containers.binary_search(&id(WEB).prefix()).expect("a row")]
     };
     let [_, first, rest @ ..] = [0, 400, 400, 4400, 4400, 4400, 4400].map(|used_ms| cpu(false, used_ms));
@@ -238,7 +238,7 @@ impl IoLab {
         let file = format!("cgroup/unified/system.slice/docker-{WEB}.scope/io.stat");
         self.tree.write(&file, format!("8:0 rbytes={three} wbytes={four} rios=1 wios=1\n").as_bytes());
         self.now = later(self.now, BEAT);
-        let (_, metrics) = self.scan.scan_once(self.now, &self.containers).metrics.expect("gauges");
+        let (_, metrics) = self.scan.scan_once(self.now, &self.containers).metrics.expect("metrics");
         let row = |name| metrics.containers.binary_search(&id(name).prefix()).expect("a row");
         [WEB, REDIS].map(|name| std::array::from_fn(|column| metrics.rates()[column][row(name)].bytes_per_second()))
     }
@@ -297,7 +297,7 @@ fn a_container_that_moves_to_other_cgroups_is_measured_there() {
     let mut now = read_clocks();
     let mut measured = || {
         now = later(now, BEAT);
-        let (_, metrics) = scan.scan_once(now, &none()).metrics.expect("gauges");
+        let (_, metrics) = scan.scan_once(now, &none()).metrics.expect("metrics");
         metrics.containers.contains(&id(REDIS).prefix())
     };
     assert!(!measured(), "no cgroup has its CPU time");
@@ -491,7 +491,7 @@ fn metrics_are_rates_since_the_last_regular_scan() {
     let tree = Tree::of_debian();
     let mut scan = scan(tree.root());
     let now = read_clocks();
-    let (first, _) = scan.scan_once(now, &none()).metrics.expect("gauges");
+    let (first, _) = scan.scan_once(now, &none()).metrics.expect("metrics");
     let row = |metrics: &topology::model::metrics::ProcessMetrics, pid: u32| {
         let row = metrics.pids.binary_search(&pid).expect("a row");
         (metrics.cpu[row], metrics.memory_kib[row], metrics.open_files[row])
@@ -502,7 +502,7 @@ fn metrics_are_rates_since_the_last_regular_scan() {
     assert!(early.metrics.is_none() && early.facts.is_none(), "an early scan without changes reports nothing");
     let scanned = scan.scan_once(later(now, BEAT), &none());
     assert!(scanned.facts.is_none() && scanned.table.is_none(), "metrics are not facts");
-    let (second, _) = scanned.metrics.expect("gauges");
+    let (second, _) = scanned.metrics.expect("metrics");
     assert_eq!(row(&second, 3000), (2000, 10_400, 8), "0.8 s in 2 s on two CPUs");
 }
 
@@ -706,13 +706,13 @@ fn a_scan_finds_this_process() {
     let booted_at = probe::host::HostResources::read(Path::new("/proc")).booted_at.0;
     let started_at = booted_at + us.id.start * 1000 / Config::new(PathBuf::new()).ticks_per_second;
     assert!(started_at.abs_diff(read_clocks().at.0) < 600_000, "started at {started_at}");
-    let (metrics, _) = first.metrics.expect("gauges");
+    let (metrics, _) = first.metrics.expect("metrics");
     let row = metrics.pids.binary_search(&us.id.pid).expect("a row");
     assert!(metrics.memory_kib[row] > 500 && metrics.open_files[row] >= 3, "{} KiB", metrics.memory_kib[row]);
 
     let held: Vec<_> = (0..50).map(|_| std::fs::File::open("/dev/null").expect("opened")).collect();
     let counted = (1..=15).any(|beat| {
-        let (metrics, _) = scan.scan_once(later(now, BEAT * beat), &none()).metrics.expect("gauges");
+        let (metrics, _) = scan.scan_once(later(now, BEAT * beat), &none()).metrics.expect("metrics");
         metrics.open_files[metrics.pids.binary_search(&us.id.pid).expect("a row")] >= 53
     });
     assert!(counted, "{} more open files", held.len());

@@ -78,8 +78,9 @@ impl Fetcher {
     /// Opens a stream and reads it until it fails. Resets `failures` if the stream works.
     async fn read_stream(&self, failures: &mut u32) -> Result<std::convert::Infallible, FetchError> {
         let mut connection = PeerConnection::open(&self.rpc, &self.host).await?;
-        let response =
-            timeout(DEADLINE, connection.get("/api/gauges")).await.map_err(|_| FetchError::Silent(DEADLINE))??;
+        let response = timeout(DEADLINE, connection.get("/api/host-metrics"))
+            .await
+            .map_err(|_| FetchError::Silent(DEADLINE))??;
         if response.status() != StatusCode::OK {
             return Err(FetchError::Refused(response.status()));
         }

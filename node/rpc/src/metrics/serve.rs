@@ -21,7 +21,7 @@ pub(super) const BATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// Time without new blocks after which an empty batch is sent. It tells the reader that the stream still works.
 pub(super) const KEEP_ALIVE: Duration = Duration::from_secs(5);
 
-/// The body of `GET /api/gauges`: the metrics of the host `own`. The stream holds `permit` until it ends.
+/// The body of `GET /api/host-metrics`: the metrics of the host `own`. The stream holds `permit` until it ends.
 pub fn stream(exchange: Arc<MetricExchange>, own: HostId, permit: impl Send + 'static) -> Body {
     // A peer that does not read uses the memory of one part.
     let (body, mut parts) = mpsc::channel(1);
@@ -40,7 +40,7 @@ pub fn stream(exchange: Arc<MetricExchange>, own: HostId, permit: impl Send + 's
     Body::from_stream(stream::poll_fn(move |context| parts.poll_recv(context)))
 }
 
-/// The body of `GET /api/gauges/top`: the top entries of the host `own` in CBOR.
+/// The body of `GET /api/host-metrics/top`: the top entries of the host `own` in CBOR.
 pub fn top_entries(exchange: &MetricExchange, own: &HostId) -> Vec<u8> {
     codec::encode_top_metrics(&exchange.history(own).top())
 }

@@ -63,7 +63,7 @@ impl Fetcher {
     }
 
     async fn ask_top(&self) -> Result<MetricHistory, FetchError> {
-        let response = PeerConnection::open_for_poll(&self.rpc, &self.host).await?.get("/api/gauges/top").await?;
+        let response = PeerConnection::open_for_poll(&self.rpc, &self.host).await?.get("/api/host-metrics/top").await?;
         if response.status() != StatusCode::OK {
             return Err(FetchError::Refused(response.status()));
         }

@@ -59,7 +59,7 @@ async fn ask_one(
 ) -> Result<HostResponse<Change>, NoResponse> {
     let query = format!("{}&rows={share}", history_query.query(host.clock));
     let permit = async { timeout_at(last_start, queue.wait()).await.map_err(|_| NoResponse::NotAsked) };
-    let mut response: HostResponse<Change> = host.ask(tables, permit, (TableRoute::Response, &query), share).await?;
+    let mut response: HostResponse<Change> = host.ask(tables, permit, (TableRoute::Changes, &query), share).await?;
     response.omitted = response.omitted.saturating_add(response.rows.len().saturating_sub(share) as u64);
     response.rows.truncate(share);
     response.rows.shrink_to_fit();

@@ -22,7 +22,7 @@ pub const BATCH_CHANGES_MAX: usize = 512;
 #[derive(Clone, Copy, Debug)]
 pub enum TableRoute {
     /// Responds to a [`HistoryQuery`] with a [`HostResponse`].
-    Response,
+    Changes,
     /// Responds with [`RecentChanges`].
     Events,
 }
@@ -35,7 +35,7 @@ pub(super) fn response_bytes_max(rows_max: usize) -> usize {
 impl TableRoute {
     pub(super) fn name(self) -> &'static str {
         match self {
-            Self::Response => "answer",
+            Self::Changes => "changes",
             Self::Events => "events",
         }
     }
@@ -43,7 +43,7 @@ impl TableRoute {
     /// The response of a [local](Tables::new) host, as JSON.
     pub async fn read(self, tables: &Tables, host: &str, query: &Query) -> Result<Vec<u8>, TableError> {
         match self {
-            Self::Response => read_response(tables, host, query).await,
+            Self::Changes => read_response(tables, host, query).await,
             Self::Events => read_events(tables, host, query).await,
         }
     }

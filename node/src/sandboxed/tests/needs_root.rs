@@ -149,7 +149,7 @@ async fn a_hostile_sandboxed_process_gets_nothing_from_the_privileged_process_wi
         let list_logins =
             async |source, token: &str| ask(&sandboxed, &format!("GET {path}"), source, token, Value::Null).await.0;
 
-        // This was the key for tokens in 0.3.0.
+        // The sandboxed process has the key of the peer. A key that is derived from it must not sign tokens.
         let seed = sandboxed.setup.identity.keypair().derive_secret(b"scope login key 1").unwrap();
         let claims = TokenClaims::new(AccessTokenId(1), Role::Host, Timestamp::now() + SignedDuration::from_hours(1));
         let forged = TokenKey::new(&seed, Issuer::Host(format!("core of {id}"))).sign(&claims);
@@ -167,7 +167,7 @@ async fn a_hostile_sandboxed_process_gets_nothing_from_the_privileged_process_wi
         }
         let results = [
             list_logins(&root, "").await,
-            ask(&sandboxed, "POST /api/logins", &root, "", json!({ "level": "host" })).await.0,
+            ask(&sandboxed, "POST /api/logins", &root, "", json!({ "role": "host" })).await.0,
             list_logins(&peer, &forged).await,
             list_logins(&peer, &proof).await,
             list_logins(&peer, &proof).await,

@@ -1,7 +1,6 @@
 //! How a peer joins a mesh: by direct links to other peers, or through a hosted service.
 
 use access::{Issuer, TokenError, TokenKey, TokenVerifier};
-use futures_util::FutureExt as _;
 use gossip::identity::secret::{ClusterSecret, OperatorKey};
 use gossip::mesh::Role;
 use gossip::wire::signing::ClusterId;

@@ -287,7 +287,7 @@ pub(crate) struct InviteArgs {
     pub(crate) name: String,
 
     /// Role of the invitation. With `lifecycle`, it can also silence and dismiss problems, and remove lost hosts
-    #[arg(long, alias = "level", value_name = "ROLE", default_value_t = Role::View, value_parser = role_of_invitation)]
+    #[arg(long, value_name = "ROLE", default_value_t = Role::View, value_parser = role_of_invitation)]
     pub(crate) role: Role,
 
     /// Time until the invitation ends, for example `12h` or `366d`

@@ -31,7 +31,7 @@ pub fn launch_with(operator: &Namespaces, hosts: Vec<Host>, arguments: &[&str]) 
             .expect("a host's own /run is writable");
     }
     let mut mesh = Mesh::on(hosts, &[&["--secret-file", JOIN_SECRET], arguments].concat());
-    let token = operator.run(binary(), &["login", "--key", OPERATOR_KEY, "--level", "view", "--token"]);
+    let token = operator.run(binary(), &["login", "--key", OPERATOR_KEY, "--role", "view", "--token"]);
     mesh.peers.iter_mut().for_each(|peer| peer.log_in(&token));
     mesh
 }

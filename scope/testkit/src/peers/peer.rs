@@ -148,7 +148,7 @@ pub fn run(host: &Host, subcommand: &str, arguments: &[&str]) -> Output {
     output(command(host, subcommand).args(arguments))
 }
 
-/// The pid of the sandboxed process of a core. Peers of 0.3.0 have none.
+/// The pid of the sandboxed process of a core.
 pub fn sandboxed_of(privileged: u32) -> Option<u32> {
     let children = std::fs::read_to_string(format!("/proc/{privileged}/task/{privileged}/children")).ok()?;
     let is_sandboxed =

@@ -124,7 +124,7 @@ impl Service {
     /// Creates an invitation to a tenant that exists.
     #[track_caller]
     pub fn invite(&self, name: &str) -> Tenant {
-        let invitation = self.tenant(&["invite", name, "--level", "view", "--token"]);
+        let invitation = self.tenant(&["invite", name, "--role", "view", "--token"]);
         let api = self.api(name).with_token(Some(invitation.clone()));
         Tenant { token: self.tenant(&["token", name]), invitation, api }
     }

@@ -1,6 +1,7 @@
-//! The SQLite files of a version: the recording and the changes. Releases before 0.5 have no file of changes.
+//! The SQLite files of a version: the recording and the changes.
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -8,6 +9,7 @@ use history::changes::{ChangeFilter, ChangeStore, ROWS_MAX};
 use history::database::BYTES_MIN;
 use history::recording::{Measured, Recording, Replay};
 use serde_json::{Value, json};
+use testkit::wait::wait_for;
 use topology::cluster::ClusterWriter;
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{Container, Fact};
@@ -15,7 +17,11 @@ use topology::model::graph::FactChange;
 use topology::model::workload::Workload;
 use topology::{HostId, Timestamp};
 
-use super::{FACTS, STATE, contains, copy_of_state, read_json, sample, versions, write_json};
+use super::{
+    FACTS, FIXTURES, PROBLEMS, STATE, compatible_versions, contains, copy_of_state, read_json, recorded_now, sample,
+    write_json,
+};
+use crate::command::launch;
 
 const RECORDING: &str = "history.sqlite";
 const CHANGES: &str = "changes.sqlite";
@@ -32,7 +38,9 @@ const DEPLOYED: Timestamp = Timestamp(START.0 + 20_000);
 
 #[test]
 fn the_history_of_older_versions_is_read() {
-    for version in versions() {
+    let current = recorded_now();
+    record(current.path());
+    for version in compatible_versions().chain([current.path().to_owned()]) {
         let was = read_json(&version.join(CONTENT));
         let is = content(&version);
         assert!(contains(&is, &was), "{}: the content was {was}, and is read as {is}", version.display());
@@ -41,7 +49,9 @@ fn the_history_of_older_versions_is_read() {
 
 #[test]
 fn the_samples_of_older_versions_are_in_the_charts_of_workloads() {
-    for version in versions() {
+    let current = recorded_now();
+    record(current.path());
+    for version in compatible_versions().chain([current.path().to_owned()]) {
         let state = copy_of_state(&version);
         let recording = Arc::new(open(state.path()).0);
         let moment = Replay::new(recording.clone()).go_to(END).expect("a readable file");
@@ -54,6 +64,27 @@ fn the_samples_of_older_versions_are_in_the_charts_of_workloads() {
     }
 }
 
+#[test]
+fn the_unreadable_files_of_0_4_are_set_aside_with_a_message() {
+    let version = Path::new(FIXTURES).join("0.4.0");
+    let state = tempfile::tempdir().expect("a directory");
+    let directory = state.path().join("front");
+    fs::rename(copy_of_state(&version).keep(), &directory).expect("both are temporary directories");
+    let log = tempfile::NamedTempFile::new().expect("a file");
+    let _peer = launch(state.path(), log.reopen().expect("our own file"));
+    for (old, kept) in [
+        (RECORDING, "history.sqlite.old-1"),
+        ("relations.sqlite", "relations.sqlite.old"),
+        (PROBLEMS, "problems.json.old"),
+    ] {
+        wait_for(kept, || {
+            let text = fs::read_to_string(log.path()).expect("our own file");
+            text.contains(kept).then_some(()).ok_or(text)
+        });
+        assert!(fs::read(directory.join(kept)).ok() == fs::read(version.join(STATE).join(old)).ok(), "{old}");
+    }
+}
+
 /// Reads both files, and checks the facts in them.
 fn content(version: &Path) -> Value {
     let state = copy_of_state(version);
@@ -63,8 +94,7 @@ fn content(version: &Path) -> Value {
     let metrics = recording.metrics(&own(), &Measured::Host, START, END).expect("a readable file");
     let recorded = BTreeMap::from_iter(metrics.into_iter().map(|series| (series.id, series.samples)));
     let changes = changes.changes(START, END, ChangeFilter::All, ROWS_MAX).expect("a readable file").rows;
-    assert!(!recorded.is_empty());
-    assert_eq!(!changes.is_empty(), version.join(STATE).join(CHANGES).exists());
+    assert!(!recorded.is_empty() && !changes.is_empty());
     json!({ "metrics": recorded, "changes": changes })
 }
 
@@ -72,9 +102,7 @@ fn check_facts(version: &Path, recording: &Arc<Recording>) {
     let moment = Replay::new(recording.clone()).go_to(DEPLOYED).expect("a readable file");
     let graph = &moment.cluster.host(&own()).expect("the recorded host").graph;
     let facts = read_json(&version.join(FACTS));
-    // The silences of 0.4 were facts. They are shared settings now, and no past moment shows them.
-    let is_kept = |key: &str| key != "summary" && !key.starts_with("silence/");
-    for (key, was) in facts.as_object().expect("a map of facts").iter().filter(|(key, _)| is_kept(key)) {
+    for (key, was) in facts.as_object().expect("a map of facts").iter().filter(|(key, _)| *key != "summary") {
         let is = json!(graph.fact(&key.parse().expect("a known key")));
         assert!(contains(&is, was), "{}: {key} was {was}, and is read as {is}", version.display());
     }

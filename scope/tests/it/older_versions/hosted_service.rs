@@ -9,7 +9,7 @@ use diagnosis::Problem;
 use node::tenant::{ProblemWatch, TenantConfig, TenantPeer, TenantTarget};
 use serde_json::{Value, json};
 
-use super::{contains, copy_of, read_json, samples, versions, write_json};
+use super::{compatible_versions, contains, copy_of, read_json, samples, versions, write_json};
 use crate::command::{run, said, scope};
 
 /// A state directory.
@@ -33,7 +33,10 @@ fn a_tenant_of_an_older_service_keeps_its_account_and_its_token() {
 
 #[tokio::test]
 async fn a_service_goes_on_with_the_problems_of_an_older_one() {
-    for version in versions() {
+    let own = tempfile::tempdir().expect("a directory");
+    let path = own.path().to_owned();
+    tokio::task::spawn_blocking(move || record(&path)).await.expect("a recording");
+    for version in compatible_versions().chain([own.path().to_owned()]) {
         let state_dir = copy_of(&version.join(SERVICE));
         let accounts = open(state_dir.path()).await;
         let tenant = accounts.tenant("acme").await.expect("the recorded tenant");

@@ -187,7 +187,6 @@ fn symptoms() -> impl Iterator<Item = Fact> {
             server: endpoint("shop/db"),
             server_host: "db1".to_owned(),
             is_host_lost: true,
-            server_change: "restarted".to_owned(),
             has_worked: true,
             lost: vec!["shop/cache".to_owned()],
         }))
@@ -249,7 +248,6 @@ fn symptoms() -> impl Iterator<Item = Fact> {
     ];
     (1..).zip(failing.into_iter().chain(degraded).chain(exhausted).chain(others)).map(|(serial, kind)| {
         let subject = endpoint("shop/api");
-        let change = "replaced".to_owned();
         let servers = vec![endpoint("shop/db")];
         Fact::Symptom(Symptom {
             serial,
@@ -260,7 +258,6 @@ fn symptoms() -> impl Iterator<Item = Fact> {
             is_outage: true,
             is_early: false,
             quiet_since: Some(Timestamp(2)),
-            change,
             servers,
         })
     })

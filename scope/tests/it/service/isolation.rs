@@ -147,7 +147,7 @@ async fn only_the_page_is_available_without_an_invitation_of_the_tenant() {
         {
             let attempt = Attempt { method, transport, credentials, target: OTHER, ..Attempt::honest(asker, route) };
             let response = attempt.check(&mut client, &twins).await;
-            let shows_no_login = route == "/api/login" && response.json().is_ok_and(|login| login["level"].is_null());
+            let shows_no_login = route == "/api/login" && response.json().is_ok_and(|login| login["role"].is_null());
             assert!(
                 response.status >= 400 || shows_no_login,
                 "{attempt:?}: {} {:.600}",

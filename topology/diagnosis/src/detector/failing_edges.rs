@@ -350,7 +350,6 @@ impl Streak {
             server,
             server_host,
             is_host_lost: false,
-            server_change: String::new(),
             has_worked: known.is_some(),
             lost: Vec::new(),
         }

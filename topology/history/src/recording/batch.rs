@@ -21,12 +21,12 @@ pub(super) struct BatchWriter {
 
 impl BatchWriter {
     /// Adds a record at the current time of the run.
-    pub(super) fn add(&mut self, run: &mut PendingRun, stay: i64, entries: &[u8]) {
+    pub(super) fn add(&mut self, run: &mut PendingRun, session: i64, entries: &[u8]) {
         if self.is_empty() {
             self.first = run.last;
         }
         self.last = run.last;
-        put_record(&mut self.records, stay, self.last - self.first, entries);
+        put_record(&mut self.records, session, self.last - self.first, entries);
         if self.records.len() >= BATCH_BYTES {
             self.finish(run);
         }
@@ -49,8 +49,8 @@ impl BatchWriter {
 
 /// A record in a decompressed batch.
 pub(super) struct Record {
-    /// The number of the host's stay.
-    pub(super) stay: i64,
+    /// The number of the host's session.
+    pub(super) session: i64,
     /// Milliseconds since the first record of the batch.
     pub(super) delay: i64,
     /// Where its entries are in the batch.
@@ -61,16 +61,16 @@ pub(super) struct Record {
 pub(super) fn read(batch: &[u8]) -> impl Iterator<Item = Record> {
     let mut reader = Reader(batch);
     std::iter::from_fn(move || {
-        let stay = reader.signed()?;
+        let session = reader.signed()?;
         let delay = reader.signed()?;
         let length = reader.bytes()?.len();
         let end = batch.len() - reader.0.len();
-        Some(Record { stay, delay, entries: end - length..end })
+        Some(Record { session, delay, entries: end - length..end })
     })
 }
 
-fn put_record(batch: &mut Vec<u8>, stay: i64, delay: i64, entries: &[u8]) {
-    put_signed(batch, stay);
+fn put_record(batch: &mut Vec<u8>, session: i64, delay: i64, entries: &[u8]) {
+    put_signed(batch, session);
     put_signed(batch, delay);
     put_bytes(batch, entries);
 }

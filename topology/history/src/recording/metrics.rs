@@ -38,8 +38,8 @@ pub struct MetricSeries {
 
 /// A period in which the samples can have values of a host.
 struct Span {
-    /// The number of the host's stay. `None` if the host has recorded the samples itself.
-    stay: Option<i64>,
+    /// The number of the host's session. `None` if the host has recorded the samples itself.
+    session: Option<i64>,
     from: Position,
     to: Position,
 }
@@ -63,19 +63,19 @@ impl Recording {
             for period in timeline.periods(from, to) {
                 spans.extend(spans_of(connection, host, period.run, period.positions())?);
             }
-            spans.retain(|span| span.stay.is_none() || *of == Measured::Host);
+            spans.retain(|span| span.session.is_none() || *of == Measured::Host);
             choose_points(connection, &spans)
         })?;
         let mut reader = SampleReader::default();
         let mut selector = ContainerSelector::default();
         let mut all = Vec::new();
         // The newest sample is first, because a container leads to its predecessors.
-        for (stay, point) in points.into_iter().rev() {
+        for (session, point) in points.into_iter().rev() {
             // The recorder can take the lock between two samples.
             all.push(self.store().database.read(|connection| {
                 let Some(sample) = reader.read(connection, point)? else { return Ok(Vec::new()) };
                 let containers = selector.select(&sample, of);
-                Ok(values(&sample, stay, of, &containers))
+                Ok(values(&sample, session, of, &containers))
             })?);
         }
         let mut series = Vec::new();
@@ -91,17 +91,17 @@ fn spans_of(
     [from, to]: [Position; 2],
 ) -> rusqlite::Result<Vec<Span>> {
     if run.own == *host {
-        return Ok(vec![Span { stay: None, from, to }]);
+        return Ok(vec![Span { session: None, from, to }]);
     }
-    let sql = "SELECT id, since, until FROM stays WHERE id >= ? AND id < ? AND peer = ? ORDER BY id";
+    let sql = "SELECT id, since, until FROM sessions WHERE id >= ? AND id < ? AND peer = ? ORDER BY id";
     let span = |row: &rusqlite::Row<'_>| {
         let (id, since, until): (i64, Position, Option<Position>) = row.try_into()?;
-        Ok(Span { stay: Some(id - run.start), from: since.max(from), to: until.unwrap_or(to).clamp(0, to) })
+        Ok(Span { session: Some(id - run.start), from: since.max(from), to: until.unwrap_or(to).clamp(0, to) })
     };
     connection.prepare_cached(sql)?.query_map((run.start, run.end(), host.as_str()), span)?.collect()
 }
 
-/// At most [`POINTS_MAX`] samples at equal distances, each with the stay of its span. The time between the spans does not count.
+/// At most [`POINTS_MAX`] samples at equal distances, each with the session of its span. The time between the spans does not count.
 fn choose_points(connection: &Connection, spans: &[Span]) -> rusqlite::Result<Vec<(Option<i64>, Based)>> {
     let length = |span: &Span| (span.to - span.from).saturating_add(1).max(0);
     let step = spans.iter().map(length).fold(0, i64::saturating_add) / POINTS_MAX as i64 + 1;
@@ -112,7 +112,7 @@ fn choose_points(connection: &Connection, spans: &[Span]) -> rusqlite::Result<Ve
     for span in spans.iter().filter(|span| length(span) > 0) {
         let mut next = span.from + skip;
         while let Some(point) = statement.query_row([next, span.to], Based::from_row).optional()? {
-            points.push((span.stay, point));
+            points.push((span.session, point));
             next += ((point.position - next) / step + 1) * step;
         }
         skip = (next - span.to - 1).max(0);
@@ -149,7 +149,7 @@ impl ContainerSelector {
     }
 }
 
-fn values(sample: &Sample, stay: Option<i64>, of: &Measured, containers: &[(u64, Lineage)]) -> Vec<MetricValue> {
+fn values(sample: &Sample, session: Option<i64>, of: &Measured, containers: &[(u64, Lineage)]) -> Vec<MetricValue> {
     let prefixes = Vec::from_iter(containers.iter().map(|(prefix, _)| *prefix));
     let metrics = || {
         let mut metrics = MetricHistory::default();
@@ -158,8 +158,8 @@ fn values(sample: &Sample, stay: Option<i64>, of: &Measured, containers: &[(u64,
     };
     match of {
         Measured::Host => {
-            let summary = stay.map_or_else(|| sample.own_summary(), |stay| sample.summary(stay));
-            let disks = stay.is_none().then(|| MetricValue::of_disks(&metrics()));
+            let summary = session.map_or_else(|| sample.own_summary(), |session| sample.summary(session));
+            let disks = session.is_none().then(|| MetricValue::of_disks(&metrics()));
             summary.map(MetricValue::of_host).into_iter().chain(disks).flatten().collect()
         }
         Measured::Container(_) | Measured::Workload(_) if containers.is_empty() => Vec::new(),

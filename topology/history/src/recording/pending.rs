@@ -13,8 +13,8 @@ const ROW_BYTES: usize = 128;
 
 /// A row of one of the tables. Its positions and ids are relative to the start of its run.
 pub(super) enum Row {
-    Stay { number: i64, peer: HostId, name: String, since: Offset, until: Option<Offset> },
-    Snapshot { offset: Offset, stay: i64, base: Offset, entries: Vec<u8> },
+    HostSession { number: i64, peer: HostId, name: String, since: Offset, until: Option<Offset> },
+    Snapshot { offset: Offset, session: i64, base: Offset, entries: Vec<u8> },
     Batch { offset: Offset, first: Offset, records: Vec<u8> },
     Sample { offset: Offset, base: Offset, metrics: Vec<u8> },
     Minute { offset: Offset, changes: u32, levels: u8, moments: Vec<u8> },
@@ -47,7 +47,7 @@ impl PendingRun {
     pub(super) fn push(&mut self, row: Row) {
         self.bytes += ROW_BYTES
             + match &row {
-                Row::Stay { name, .. } => name.len(),
+                Row::HostSession { name, .. } => name.len(),
                 Row::Snapshot { entries: blob, .. }
                 | Row::Batch { records: blob, .. }
                 | Row::Sample { metrics: blob, .. }
@@ -101,13 +101,13 @@ impl Row {
     fn write(&self, connection: &Connection, start: Position) -> rusqlite::Result<()> {
         let insert = |sql, values: &[&dyn rusqlite::ToSql]| connection.prepare_cached(sql)?.execute(values).map(drop);
         match self {
-            Self::Stay { number, peer, name, since, until } => insert(
-                "REPLACE INTO stays VALUES (?, ?, ?, ?, ?)",
+            Self::HostSession { number, peer, name, since, until } => insert(
+                "REPLACE INTO sessions VALUES (?, ?, ?, ?, ?)",
                 params![start + number, peer.as_str(), name, start + since, until.map(|until| start + until)],
             ),
-            Self::Snapshot { offset, stay, base, entries } => insert(
+            Self::Snapshot { offset, session, base, entries } => insert(
                 "REPLACE INTO snapshots VALUES (?, ?, ?, ?)",
-                params![start + offset, start + stay, start + base, entries],
+                params![start + offset, start + session, start + base, entries],
             ),
             Self::Batch { offset, first, records } => {
                 insert("REPLACE INTO log VALUES (?, ?, ?)", params![start + offset, start + first, records])

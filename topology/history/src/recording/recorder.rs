@@ -49,8 +49,8 @@ pub(super) struct Recorder {
     /// The last cluster that was recorded.
     cluster: Cluster,
     /// Has the same hosts as `cluster`.
-    stays: BTreeMap<HostId, Stay>,
-    next_stay: i64,
+    sessions: BTreeMap<HostId, HostSession>,
+    next_session: i64,
     /// See [`FILLING_MS`].
     filled_at: Offset,
     log_bytes: u64,
@@ -61,7 +61,7 @@ pub(super) struct Recorder {
 }
 
 /// A period in which a host is on the map.
-struct Stay {
+struct HostSession {
     number: i64,
     since: Offset,
     /// `None` if the file has no room for the host.
@@ -70,10 +70,10 @@ struct Stay {
     admission_at: Offset,
 }
 
-impl Stay {
+impl HostSession {
     fn row(&self, host: &HostEntry, until: Option<Offset>) -> Row {
         let name = host.graph.name().chars().take(NAME_CHARS_MAX).collect();
-        Row::Stay { number: self.number, peer: host.graph.peer.clone(), name, since: self.since, until }
+        Row::HostSession { number: self.number, peer: host.graph.peer.clone(), name, since: self.since, until }
     }
 }
 
@@ -84,8 +84,8 @@ impl Recorder {
             run: PendingRun::new(now, own),
             bytes_max,
             cluster: Cluster::default(),
-            stays: BTreeMap::new(),
-            next_stay: 0,
+            sessions: BTreeMap::new(),
+            next_session: 0,
             filled_at: FILLING_MS,
             log_bytes: 0,
             batch: BatchWriter::default(),
@@ -126,7 +126,7 @@ impl Recorder {
             match old_hosts.next_if(|(old_peer, _)| *old_peer == peer) {
                 Some((_, old)) if std::ptr::eq(old, new) => {}
                 Some((_, old)) => records.extend(self.update_host(old, new).map(|record| (peer, record))),
-                None => self.begin_stay(new, self.run.last),
+                None => self.begin_session(new, self.run.last),
             }
         }
         old_hosts.for_each(|(_, old)| self.remove_host(old));
@@ -141,7 +141,7 @@ impl Recorder {
         self.minutes.add(&mut self.run, change, is_filling);
         if self.samples.is_due(&self.run) {
             let others = cluster.hosts().filter(|(peer, _)| **peer != self.run.own);
-            let others = others.filter_map(|(peer, host)| Some((self.stays.get(peer)?.number, host)));
+            let others = others.filter_map(|(peer, host)| Some((self.sessions.get(peer)?.number, host)));
             let sample = Sample::of(cluster.host(&self.run.own), others);
             self.samples.add(&mut self.run, sample);
         }
@@ -152,8 +152,9 @@ impl Recorder {
         let all_snapshots = self.snapshots().map(|snapshots| snapshots.full.plain_bytes).sum();
         let now = self.progress();
         let log_bytes_max = REPLAYED_BYTES.min(self.bytes_max / 2).max(all_snapshots);
-        for (stay, (_, host)) in self.stays.values_mut().zip(self.cluster.hosts()) {
-            if let Some(snapshots) = stay.snapshots.as_mut().filter(|snapshots| snapshots.is_due(now, log_bytes_max)) {
+        for (session, (_, host)) in self.sessions.values_mut().zip(self.cluster.hosts()) {
+            if let Some(snapshots) = session.snapshots.as_mut().filter(|snapshots| snapshots.is_due(now, log_bytes_max))
+            {
                 self.run.push(snapshots.take(host, now));
             }
         }
@@ -167,35 +168,35 @@ impl Recorder {
 
     /// Number of hosts for which the file has no room.
     pub(super) fn omitted_hosts(&self) -> usize {
-        self.stays.len() - self.snapshots().count()
+        self.sessions.len() - self.snapshots().count()
     }
 
     /// The host is omitted until [`Self::admit_hosts`] finds room for it.
-    fn begin_stay(&mut self, host: &HostEntry, admission_at: Offset) {
-        let stay = Stay { number: self.next_stay, since: self.run.last, snapshots: None, admission_at };
-        self.next_stay += 1;
-        self.run.push(stay.row(host, None));
-        self.stays.insert(host.graph.peer.clone(), stay);
+    fn begin_session(&mut self, host: &HostEntry, admission_at: Offset) {
+        let session = HostSession { number: self.next_session, since: self.run.last, snapshots: None, admission_at };
+        self.next_session += 1;
+        self.run.push(session.row(host, None));
+        self.sessions.insert(host.graph.peer.clone(), session);
     }
 
     /// Starts to record the omitted hosts for which there is room. The own host comes first, and always has room.
     fn admit_hosts(&mut self, cluster: &Cluster) {
         let now = self.progress();
         let mut used = self.host_bytes();
-        let hosts = self.stays.values_mut().zip(cluster.hosts());
+        let hosts = self.sessions.values_mut().zip(cluster.hosts());
         let mut due: Vec<_> =
-            hosts.filter(|(stay, _)| stay.snapshots.is_none() && stay.admission_at <= now.offset).collect();
+            hosts.filter(|(session, _)| session.snapshots.is_none() && session.admission_at <= now.offset).collect();
         due.sort_by_key(|(_, (peer, _))| **peer != self.run.own);
-        for (stay, (peer, host)) in due {
-            stay.admission_at = now.offset + ADMISSION_INTERVAL_MS;
+        for (session, (peer, host)) in due {
+            session.admission_at = now.offset + ADMISSION_INTERVAL_MS;
             let is_own = *peer == self.run.own;
             if !is_own && used >= self.bytes_max / SNAPSHOTS_SHARE {
                 continue;
             }
-            let (snapshots, row) = Snapshots::start(stay.number, host, now);
+            let (snapshots, row) = Snapshots::start(session.number, host, now);
             if is_own || used + snapshots.host_bytes <= self.bytes_max / LARGEST_SHARE {
                 used += snapshots.host_bytes;
-                stay.snapshots = Some(snapshots);
+                session.snapshots = Some(snapshots);
                 self.run.push(row);
                 self.changes.add_host(host);
             }
@@ -205,21 +206,21 @@ impl Recorder {
     /// Stops to record the largest hosts if the hosts have grown too much. Their rows would push all history out of the file.
     fn omit_largest_hosts(&mut self, cluster: &Cluster) {
         while self.host_bytes() > self.bytes_max / LARGEST_SHARE {
-            let others = self.stays.values().zip(cluster.hosts()).filter(|(_, (peer, _))| **peer != self.run.own);
-            let sizes = others.filter_map(|(stay, (_, host))| Some((stay.snapshots.as_ref()?.host_bytes, host)));
+            let others = self.sessions.values().zip(cluster.hosts()).filter(|(_, (peer, _))| **peer != self.run.own);
+            let sizes = others.filter_map(|(session, (_, host))| Some((session.snapshots.as_ref()?.host_bytes, host)));
             let Some((_, largest)) = sizes.max_by_key(|(bytes, _)| *bytes) else { return };
             self.remove_host(largest);
-            self.begin_stay(largest, self.run.last + ADMISSION_INTERVAL_MS);
+            self.begin_session(largest, self.run.last + ADMISSION_INTERVAL_MS);
         }
     }
 
     /// Returns the record with the differences. `None` if there are none, or if the host is omitted.
     fn update_host(&mut self, old: &HostEntry, new: &HostEntry) -> Option<Vec<u8>> {
-        let stay = self.stays.get_mut(&new.graph.peer)?;
+        let session = self.sessions.get_mut(&new.graph.peer)?;
         if old.graph.name() != new.graph.name() {
-            self.run.push(stay.row(new, None));
+            self.run.push(session.row(new, None));
         }
-        let snapshots = stay.snapshots.as_mut()?;
+        let snapshots = session.snapshots.as_mut()?;
         let keys = if Arc::ptr_eq(&old.graph, &new.graph) { Vec::new() } else { new.graph.changed_keys(&old.graph) };
         self.changes.update_host(old, new, &keys);
         let mut record = Vec::new();
@@ -232,22 +233,22 @@ impl Recorder {
 
     /// Adds a record to the log, unless its host has just been omitted.
     fn log(&mut self, peer: &HostId, record: &[u8]) {
-        if let Some(stay) = self.stays.get(peer).filter(|stay| stay.snapshots.is_some()) {
+        if let Some(session) = self.sessions.get(peer).filter(|session| session.snapshots.is_some()) {
             self.log_bytes += record.len() as u64;
-            self.batch.add(&mut self.run, stay.number, record);
+            self.batch.add(&mut self.run, session.number, record);
         }
     }
 
     fn remove_host(&mut self, host: &HostEntry) {
-        let Some(stay) = self.stays.remove(&host.graph.peer) else { return };
-        self.run.push(stay.row(host, Some(self.run.last)));
-        if stay.snapshots.is_some() {
+        let Some(session) = self.sessions.remove(&host.graph.peer) else { return };
+        self.run.push(session.row(host, Some(self.run.last)));
+        if session.snapshots.is_some() {
             self.changes.remove_host(host);
         }
     }
 
     fn snapshots(&self) -> impl Iterator<Item = &Snapshots> {
-        self.stays.values().filter_map(|stay| stay.snapshots.as_ref())
+        self.sessions.values().filter_map(|session| session.snapshots.as_ref())
     }
 
     /// Compressed size of all recorded hosts.

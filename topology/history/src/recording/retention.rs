@@ -13,7 +13,7 @@ const STEP_MIN_MS: i64 = 20_000;
 
 /// The earliest rows that a moment needs.
 struct FirstRows {
-    /// Each stay that includes the moment, with its newest snapshot.
+    /// Each session that includes the moment, with its newest snapshot.
     snapshots: Vec<(i64, Based)>,
     log: Position,
     samples: Position,
@@ -24,12 +24,12 @@ impl FirstRows {
     /// The rows for the position `at` of the run that begins at `start`.
     fn of(connection: &Connection, start: Position, at: Position) -> rusqlite::Result<Self> {
         let mut statement = connection.prepare_cached(
-            "SELECT id FROM stays WHERE id BETWEEN ?1 AND ?2 AND since <= ?3 AND (until IS NULL OR until > ?3)",
+            "SELECT id FROM sessions WHERE id BETWEEN ?1 AND ?2 AND since <= ?3 AND (until IS NULL OR until > ?3)",
         )?;
         let mut snapshots = Vec::new();
-        for stay in statement.query_map([start, start.saturating_add(RUN_SPACING - 1), at], |row| row.get(0))? {
-            let stay = stay?;
-            snapshots.extend(schema::snapshot_at(connection, stay, at)?.map(|snapshot| (stay, snapshot)));
+        for session in statement.query_map([start, start.saturating_add(RUN_SPACING - 1), at], |row| row.get(0))? {
+            let session = session?;
+            snapshots.extend(schema::snapshot_at(connection, session, at)?.map(|snapshot| (session, snapshot)));
         }
         Ok(Self {
             log: snapshots.iter().map(|(_, snapshot)| snapshot.position).fold(at, i64::min),
@@ -56,14 +56,15 @@ pub(super) fn delete_oldest(transaction: &Transaction<'_>) -> rusqlite::Result<b
 
 fn delete_before(connection: &Connection, start: Position, first: Position) -> rusqlite::Result<()> {
     let needed = FirstRows::of(connection, start, first)?;
-    let mut delete = connection.prepare("DELETE FROM snapshots WHERE stay = ? AND position < ? AND position != ?")?;
-    for (stay, snapshot) in needed.snapshots {
-        delete.execute([stay, snapshot.position, snapshot.base])?;
+    let mut delete =
+        connection.prepare("DELETE FROM snapshots WHERE session = ? AND position < ? AND position != ?")?;
+    for (session, snapshot) in needed.snapshots {
+        delete.execute([session, snapshot.position, snapshot.base])?;
     }
-    let ended = "SELECT id FROM stays WHERE id < ?1 AND until <= ?2";
+    let ended = "SELECT id FROM sessions WHERE id < ?1 AND until <= ?2";
     let values = [start.saturating_add(RUN_SPACING), first];
-    connection.execute(&format!("DELETE FROM snapshots WHERE stay IN ({ended})"), values)?;
-    connection.execute(&format!("DELETE FROM stays WHERE id IN ({ended})"), values)?;
+    connection.execute(&format!("DELETE FROM snapshots WHERE session IN ({ended})"), values)?;
+    connection.execute(&format!("DELETE FROM sessions WHERE id IN ({ended})"), values)?;
     connection.execute("DELETE FROM log WHERE position < ?", [needed.log])?;
     connection.execute("DELETE FROM samples WHERE position < ?", [needed.samples])?;
     connection.execute("DELETE FROM minutes WHERE position < ?", [needed.minutes])?;
@@ -73,8 +74,8 @@ fn delete_before(connection: &Connection, start: Position, first: Position) -> r
 fn delete_run(connection: &Connection, start: Position) -> rusqlite::Result<()> {
     let keys = [
         ("runs", "start"),
-        ("stays", "id"),
-        ("snapshots", "stay"),
+        ("sessions", "id"),
+        ("snapshots", "session"),
         ("log", "position"),
         ("samples", "position"),
         ("minutes", "position"),

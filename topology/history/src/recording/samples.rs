@@ -68,12 +68,12 @@ pub(super) struct Sample {
     containers: MetricTable,
     processes: MetricTable,
     flows: MetricTable,
-    /// The keys are the numbers of the stays. The times are by this peer's clock.
+    /// The keys are the numbers of the sessions. The times are by this peer's clock.
     summaries: MetricTable,
 }
 
 impl Sample {
-    /// `others` are the other hosts with the numbers of their stays.
+    /// `others` are the other hosts with the numbers of their sessions.
     pub(super) fn of<'a>(own: Option<&HostEntry>, others: impl Iterator<Item = (i64, &'a HostEntry)>) -> Self {
         let (containers, processes, flows) = own.map(|own| own.metrics.newest()).unwrap_or_default();
         let summary =
@@ -84,7 +84,9 @@ impl Sample {
             containers: containers.zip(own).map(|(block, own)| container_table(block, &own.graph)).unwrap_or_default(),
             processes: processes.map(process_table).unwrap_or_default(),
             flows: flows.map(flow_table).unwrap_or_default(),
-            summaries: summary_table(others.filter_map(|(stay, host)| Some((stay.cast_unsigned(), summary(host)?)))),
+            summaries: summary_table(
+                others.filter_map(|(session, host)| Some((session.cast_unsigned(), summary(host)?))),
+            ),
         }
     }
 
@@ -93,9 +95,9 @@ impl Sample {
         summary_in(&self.host, 0)
     }
 
-    /// The summary of another host, by the number of its stay.
-    pub(super) fn summary(&self, stay: i64) -> Option<MetricSummary> {
-        summary_in(&self.summaries, stay.cast_unsigned())
+    /// The summary of another host, by the number of its session.
+    pub(super) fn summary(&self, session: i64) -> Option<MetricSummary> {
+        summary_in(&self.summaries, session.cast_unsigned())
     }
 
     /// When the values of the containers were read.
@@ -204,7 +206,7 @@ impl SampleReader {
     /// `None` if a row is missing or malformed.
     pub(super) fn read(&mut self, connection: &Connection, sample: Based) -> rusqlite::Result<Option<Sample>> {
         let read = |position: Position, base: &Sample| -> rusqlite::Result<Option<Sample>> {
-            let mut statement = connection.prepare_cached("SELECT gauges FROM samples WHERE position = ?")?;
+            let mut statement = connection.prepare_cached("SELECT metrics FROM samples WHERE position = ?")?;
             let packed: Option<Vec<u8>> = statement.query_row([position], |row| row.get(0)).optional()?;
             Ok(packed.and_then(|packed| Sample::decode(&packed, base)))
         };

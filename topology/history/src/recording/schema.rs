@@ -11,7 +11,7 @@ pub(super) type Offset = i64;
 /// Distance between the starts of two runs. A run can last for 34 years.
 pub(super) const RUN_SPACING: i64 = 1 << 40;
 
-pub(super) const VERSION_1: &str = "
+pub(super) const VERSION_2: &str = "
 CREATE TABLE runs (
     start INTEGER PRIMARY KEY,
     started_at INTEGER NOT NULL, -- milliseconds since 1970
@@ -19,8 +19,8 @@ CREATE TABLE runs (
     first INTEGER NOT NULL,      -- all moments from first to last are complete
     last INTEGER NOT NULL
 ) STRICT;
-CREATE TABLE stays (
-    id INTEGER PRIMARY KEY,      -- the start of the run plus the number of the stay
+CREATE TABLE sessions (
+    id INTEGER PRIMARY KEY,      -- the start of the run plus the number of the session
     peer TEXT NOT NULL,
     name TEXT NOT NULL,
     since INTEGER NOT NULL,
@@ -28,10 +28,10 @@ CREATE TABLE stays (
 ) STRICT;
 CREATE TABLE snapshots (
     position INTEGER NOT NULL,
-    stay INTEGER NOT NULL,
+    session INTEGER NOT NULL,
     base INTEGER NOT NULL,       -- the position of the last full snapshot, which can be this one
     entries BLOB NOT NULL,
-    UNIQUE (stay, position)
+    UNIQUE (session, position)
 ) STRICT;
 CREATE TABLE log (
     position INTEGER PRIMARY KEY, -- not before the last record
@@ -41,7 +41,7 @@ CREATE TABLE log (
 CREATE TABLE samples (
     position INTEGER PRIMARY KEY,
     base INTEGER NOT NULL,       -- the position of the last full sample, which can be this one
-    gauges BLOB NOT NULL
+    metrics BLOB NOT NULL
 ) STRICT;
 CREATE TABLE minutes (
     position INTEGER PRIMARY KEY, -- the first change of the map in this minute
@@ -63,10 +63,10 @@ impl Based {
     }
 }
 
-/// The newest snapshot of a stay that is not after `at`.
-pub(super) fn snapshot_at(connection: &Connection, stay: i64, at: Position) -> rusqlite::Result<Option<Based>> {
-    let sql = "SELECT position, base FROM snapshots WHERE stay = ? AND position <= ? ORDER BY position DESC LIMIT 1";
-    connection.prepare_cached(sql)?.query_row([stay, at], Based::from_row).optional()
+/// The newest snapshot of a session that is not after `at`.
+pub(super) fn snapshot_at(connection: &Connection, session: i64, at: Position) -> rusqlite::Result<Option<Based>> {
+    let sql = "SELECT position, base FROM snapshots WHERE session = ? AND position <= ? ORDER BY position DESC LIMIT 1";
+    connection.prepare_cached(sql)?.query_row([session, at], Based::from_row).optional()
 }
 
 /// For each batch that can have records from `from` to `to`: its position, and the position of its first record.

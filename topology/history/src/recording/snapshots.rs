@@ -22,9 +22,9 @@ pub(super) struct Progress {
     pub(super) log_bytes: u64,
 }
 
-/// The snapshots of a host during one stay.
+/// The snapshots of a host during one session.
 pub(super) struct Snapshots {
-    stay: i64,
+    session: i64,
     /// When the last snapshot was taken.
     taken: Progress,
     /// The part of the interval after which the next snapshot is due, in 256ths. It differs from host to host for the second
@@ -52,7 +52,7 @@ pub(super) struct FullSnapshot {
 
 impl Snapshots {
     /// Takes a full snapshot.
-    pub(super) fn start(stay: i64, host: &HostEntry, now: Progress) -> (Self, Row) {
+    pub(super) fn start(session: i64, host: &HostEntry, now: Progress) -> (Self, Row) {
         let keys = all_keys(host);
         let plain = encode(host, &keys);
         let entries = bytes::pack(&plain);
@@ -60,9 +60,9 @@ impl Snapshots {
         let packed_bytes = entries.len() as u64;
         let full = FullSnapshot { offset: now.offset, facts: keys.len(), plain_bytes, packed_bytes };
         // Steps of 256 divided by the golden ratio spread any number of hosts evenly.
-        let wait = 256 - u16::from((stay as u8).wrapping_mul(159));
+        let wait = 256 - u16::from((session as u8).wrapping_mul(159));
         let snapshots = Self {
-            stay,
+            session,
             taken: now,
             wait,
             full,
@@ -71,7 +71,7 @@ impl Snapshots {
             host_bytes: packed_bytes,
             unmeasured_bytes: 0,
         };
-        (snapshots, Row::Snapshot { offset: now.offset, stay, base: now.offset, entries })
+        (snapshots, Row::Snapshot { offset: now.offset, session, base: now.offset, entries })
     }
 
     /// Notes the facts that have changed.
@@ -104,9 +104,9 @@ impl Snapshots {
         let row = if let Some(changed) = self.changed.as_ref().filter(|_| self.partial_bytes < self.full.packed_bytes) {
             let entries = bytes::pack(&encode(host, changed));
             self.partial_bytes += entries.len() as u64;
-            Row::Snapshot { offset: now.offset, stay: self.stay, base: self.full.offset, entries }
+            Row::Snapshot { offset: now.offset, session: self.session, base: self.full.offset, entries }
         } else {
-            let (snapshots, row) = Self::start(self.stay, host, now);
+            let (snapshots, row) = Self::start(self.session, host, now);
             *self = snapshots;
             row
         };

@@ -16,8 +16,8 @@ use crate::bytes::{PLAIN_BYTES_MAX, Unpacker};
 /// Maximum number of hosts in a moment.
 const HOSTS_MAX: usize = 8192;
 
-/// Maximum number of stays after a moment that are searched for unknown hosts.
-const LATER_STAYS_MAX: usize = 1024;
+/// Maximum number of sessions after a moment that are searched for unknown hosts.
+const LATER_SESSIONS_MAX: usize = 1024;
 
 /// The hosts of the previous run are unknown for so many milliseconds of the next run, unless they return earlier.
 const RETURN_MS: i64 = 10 * 60_000;
@@ -43,22 +43,22 @@ pub(super) struct Sources {
     pub(super) unknown: BTreeMap<HostId, String>,
 }
 
-/// The stays around a position.
-struct Stays {
-    /// The id of each stay that includes the position, with its host.
+/// The sessions around a position.
+struct HostSessions {
+    /// The id of each session that includes the position, with its host.
     current: Vec<(i64, HostId)>,
-    /// The names of these hosts, and of those that may exist although they have no stay then.
+    /// The names of these hosts, and of those that may exist although they have no session then.
     names: BTreeMap<HostId, String>,
 }
 
-impl Stays {
+impl HostSessions {
     fn load(connection: &Connection, (previous, run): (Option<&Run>, &Run), at: Position) -> rusqlite::Result<Self> {
         let first = previous.filter(|_| at - run.start < RETURN_MS).unwrap_or(run).start;
         let mut current = Vec::new();
         let mut names = BTreeMap::new();
         let mut removed = BTreeSet::new();
         let mut later = 0;
-        let mut statement = connection.prepare_cached("SELECT * FROM stays WHERE id >= ? ORDER BY id")?;
+        let mut statement = connection.prepare_cached("SELECT * FROM sessions WHERE id >= ? ORDER BY id")?;
         for row in statement.query_map([first], |row| row.try_into())? {
             let (id, peer, name, since, until): (i64, String, String, Position, Option<Position>) = row?;
             let Ok(peer) = HostId::new(&peer) else { continue };
@@ -74,7 +74,7 @@ impl Stays {
                 current.extend((run.start..run.end()).contains(&id).then(|| (id, peer.clone())));
                 names.insert(peer, name);
             }
-            if later >= LATER_STAYS_MAX || current.len().max(names.len()) >= HOSTS_MAX {
+            if later >= LATER_SESSIONS_MAX || current.len().max(names.len()) >= HOSTS_MAX {
                 break;
             }
         }
@@ -85,7 +85,7 @@ impl Stays {
 /// Identifies a row with entries.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum RowKey {
-    Snapshot { stay: i64, position: Position },
+    Snapshot { session: i64, position: Position },
     Batch(Position),
 }
 
@@ -110,17 +110,17 @@ impl SourceReader {
         runs: (Option<&Run>, &Run),
         at: Position,
     ) -> rusqlite::Result<Sources> {
-        let Stays { current, mut names } = Stays::load(connection, runs, at)?;
+        let HostSessions { current, mut names } = HostSessions::load(connection, runs, at)?;
         let earlier = std::mem::take(&mut self.rows);
         let unpacker = Unpacker::new(moment_bytes_max(connection)?);
         let mut loader = Loader { connection, earlier, rows: &mut self.rows, unpacker };
         let mut hosts = HashMap::default();
-        for (stay, _) in &current {
-            hosts.extend(loader.snapshots(*stay, at)?.map(|host| (*stay, host)));
+        for (session, _) in &current {
+            hosts.extend(loader.snapshots(*session, at)?.map(|host| (*session, host)));
         }
         loader.add_records(&mut hosts, runs.1.start, at)?;
         hosts.retain(|_, (_, source)| source.0.iter().map(|piece| piece.range.len()).sum::<usize>() <= HOST_BYTES_MAX);
-        let recorded = current.into_iter().filter_map(|(stay, peer)| Some((peer, hosts.remove(&stay)?.1)));
+        let recorded = current.into_iter().filter_map(|(session, peer)| Some((peer, hosts.remove(&session)?.1)));
         let recorded: BTreeMap<_, _> = recorded.collect();
         names.retain(|peer, _| !recorded.contains_key(peer));
         Ok(Sources { recorded, unknown: names })
@@ -135,7 +135,7 @@ fn moment_bytes_max(connection: &Connection) -> rusqlite::Result<usize> {
 
 /// The hosts of a moment that is not recorded. `at` is the nearest position that is.
 pub(super) fn in_gap(connection: &Connection, runs: (Option<&Run>, &Run), at: Position) -> rusqlite::Result<Sources> {
-    Ok(Sources { recorded: BTreeMap::new(), unknown: Stays::load(connection, runs, at)?.names })
+    Ok(Sources { recorded: BTreeMap::new(), unknown: HostSessions::load(connection, runs, at)?.names })
 }
 
 /// Loads the rows of one moment.
@@ -148,12 +148,12 @@ struct Loader<'a> {
 }
 
 impl Loader<'_> {
-    /// The position of the newest snapshot of a stay, and the entries at that position.
-    fn snapshots(&mut self, stay: i64, at: Position) -> rusqlite::Result<Option<(Position, HostSource)>> {
-        let Some(newest) = schema::snapshot_at(self.connection, stay, at)? else { return Ok(None) };
+    /// The position of the newest snapshot of a session, and the entries at that position.
+    fn snapshots(&mut self, session: i64, at: Position) -> rusqlite::Result<Option<(Position, HostSource)>> {
+        let Some(newest) = schema::snapshot_at(self.connection, session, at)? else { return Ok(None) };
         let mut pieces = Vec::new();
         for position in (newest.base != newest.position).then_some(newest.base).into_iter().chain([newest.position]) {
-            let Some(row) = self.row(RowKey::Snapshot { stay, position })? else { return Ok(None) };
+            let Some(row) = self.row(RowKey::Snapshot { session, position })? else { return Ok(None) };
             pieces.push(Piece::whole(row.bytes.clone()));
         }
         Ok(Some((newest.position, HostSource(pieces))))
@@ -174,7 +174,7 @@ impl Loader<'_> {
                 continue;
             };
             for record in &row.records {
-                let Some((snapshot, source)) = hosts.get_mut(&start.saturating_add(record.stay)) else { continue };
+                let Some((snapshot, source)) = hosts.get_mut(&start.saturating_add(record.session)) else { continue };
                 // A record at the position of a snapshot can be newer than the snapshot.
                 if !(*snapshot..=at).contains(&first.saturating_add(record.delay)) {
                     continue;
@@ -212,8 +212,8 @@ impl Loader<'_> {
 
     fn packed(&self, key: RowKey) -> rusqlite::Result<Option<Vec<u8>>> {
         let (sql, values) = match key {
-            RowKey::Snapshot { stay, position } => {
-                ("SELECT entries FROM snapshots WHERE stay = ? AND position = ?", &[stay, position][..])
+            RowKey::Snapshot { session, position } => {
+                ("SELECT entries FROM snapshots WHERE session = ? AND position = ?", &[session, position][..])
             }
             RowKey::Batch(position) => ("SELECT records FROM log WHERE position = ?", &[position][..]),
         };

@@ -102,7 +102,6 @@ pub struct RelationDetail {
     #[serde(flatten)]
     pub traffic: ConnectionTraffic,
     /// Names of the hosts that report the relation. The client's host comes first.
-    #[serde(rename = "toldBy")]
     pub reported_by: Vec<String>,
 }
 

@@ -36,10 +36,6 @@ pub struct Symptom {
     /// Whether it has lasted no longer than a restart takes. It opens no problem then if a stop or a start can explain it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_early: bool,
-    /// A change of the subject just before, as text for people: `replaced: image api:1.0 → api:1.1`. Empty if there was none. Only 0.3.0
-    /// fills it. The diagnosis reads [`WorkloadReport::changes`](super::WorkloadReport::changes).
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub change: String,
     /// For a crash loop: the servers that the subject has used shortly before. It can crash too early for a failing edge.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub servers: Vec<SymptomEndpoint>,
@@ -64,7 +60,6 @@ impl Symptom {
             is_in_use: false,
             is_outage: false,
             is_early: false,
-            change: String::new(),
             servers: Vec::new(),
         }
     }
@@ -72,17 +67,12 @@ impl Symptom {
     /// Limits the size of a symptom from another host.
     pub(crate) fn bounded(mut self) -> Self {
         self.servers.truncate(Self::SERVERS_MAX);
-        let mut texts = vec![&mut self.subject.name, &mut self.change];
+        let mut texts = vec![&mut self.subject.name];
         texts.extend(self.servers.iter_mut().map(|server| &mut server.name));
         match &mut self.kind {
             SymptomKind::Failing(edge) => {
                 edge.lost.truncate(Self::SERVERS_MAX);
-                texts.extend([
-                    &mut edge.destination,
-                    &mut edge.server.name,
-                    &mut edge.server_host,
-                    &mut edge.server_change,
-                ]);
+                texts.extend([&mut edge.destination, &mut edge.server.name, &mut edge.server_host]);
                 texts.extend(&mut edge.lost);
             }
             SymptomKind::Degraded(degraded) => {
@@ -225,9 +215,6 @@ pub struct FailingEdge {
     /// Whether the mesh has lost the host of the server when the failures began.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_host_lost: bool,
-    /// Like [`Symptom::change`], for a server on the host of the client.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub server_change: String,
     /// Whether the host has seen connections to this server and port, or to this name.
     pub has_worked: bool,
     /// The names of the servers that the client has stopped using when the failures began.
@@ -246,7 +233,6 @@ pub struct Degradation {
     /// The port of the server.
     pub port: u16,
     /// Whether the change is so large that it affects the client.
-    #[serde(rename = "is_gross")]
     pub is_severe: bool,
     /// Whether many requests are slow or get no response. Without [`Self::is_severe`], they can be long polls.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

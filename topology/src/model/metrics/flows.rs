@@ -7,7 +7,7 @@
 use serde::{Deserialize, Serialize, Serializer};
 use utoipa::ToSchema;
 
-use super::{RequestDetails, RequestSample};
+use super::RequestSample;
 use crate::Timestamp;
 
 /// Defines the types that have a field for each counter.
@@ -47,10 +47,6 @@ macro_rules! counters {
             /// The requests of the flows that have any, by their serials, ascending.
             #[serde(skip_serializing_if = "Vec::is_empty")]
             pub requests: Vec<(u32, RequestSample)>,
-            /// The details of these requests, on the way to another peer. The encoding of a sample has no room for them, because 0.3.0
-            /// must be able to read it.
-            #[serde(skip_serializing_if = "Vec::is_empty")]
-            pub request_details: Vec<(u32, RequestDetails)>,
         }
 
         /// The names of the counters.
@@ -142,20 +138,13 @@ impl FlowMetrics {
     /// The same block with these requests.
     #[must_use]
     pub fn with_requests(self, requests: Vec<(u32, RequestSample)>) -> Self {
-        let details = requests.iter().map(|(serial, sample)| (*serial, sample.recent.details.clone()));
-        Self { request_details: details.filter(|(_, details)| !details.is_empty()).collect(), requests, ..self }
+        Self { requests, ..self }
     }
 
-    /// Completes the requests of a block from another peer, and limits their size.
+    /// Limits the requests of a block from another peer.
     pub(super) fn received(mut self) -> Self {
-        for (serial, details) in std::mem::take(&mut self.request_details) {
-            if let Ok(row) = self.requests.binary_search_by_key(&serial, |(serial, _)| *serial) {
-                self.requests[row].1.recent.details = details.bounded();
-            }
-        }
-        let mut requests = std::mem::take(&mut self.requests);
-        RequestSample::keep_busiest(&mut requests);
-        self.with_requests(requests)
+        RequestSample::keep_busiest(&mut self.requests);
+        self
     }
 
     /// The values of one flow. `None` if the block does not contain the flow. A value that is missing in a column is 0.

@@ -276,17 +276,17 @@ pub struct RequestSample {
 }
 
 /// An array is a quarter of the size of a map with names.
-type Encoded = (RequestProtocol, [u32; 5], Histogram, u64, [u64; 3], bool);
+type Encoded = (RequestProtocol, [u32; 5], Histogram, u64, [u64; 3], bool, RequestDetails);
 
 impl From<RequestSample> for Encoded {
     fn from(RequestSample { protocol, recent, rate, totals, is_sampled }: RequestSample) -> Self {
         let counts = [recent.responses, recent.checked, recent.server_errors, recent.client_errors, recent.unanswered];
-        (protocol, counts, recent.latency, rate, totals, is_sampled)
+        (protocol, counts, recent.latency, rate, totals, is_sampled, recent.details)
     }
 }
 
 impl From<Encoded> for RequestSample {
-    fn from((protocol, counts, latency, rate, totals, is_sampled): Encoded) -> Self {
+    fn from((protocol, counts, latency, rate, totals, is_sampled, details): Encoded) -> Self {
         let [responses, checked, server_errors, client_errors, unanswered] = counts;
         let recent = RequestCounts {
             responses,
@@ -295,6 +295,7 @@ impl From<Encoded> for RequestSample {
             client_errors,
             unanswered,
             latency,
+            details: details.bounded(),
             ..RequestCounts::default()
         };
         Self { protocol, recent, rate, totals, is_sampled }

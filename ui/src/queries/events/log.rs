@@ -74,7 +74,7 @@ impl EventLog {
         if reason.is_some() == self.silent.contains_key(&host.id) {
             return;
         }
-        let state = if reason.is_some() { "silent" } else { "answering" }.to_owned();
+        let state = if reason.is_some() { "silent" } else { "responding" }.to_owned();
         let data = HostEvent { id: host.id.clone(), name: host.name.clone(), state, reason: reason.map(str::to_owned) };
         self.push(&event("host", &data));
         match reason {
@@ -171,7 +171,7 @@ mod tests {
         }
         assert!(log.end() == 1 && read(&log, None).contains(r#""state":"silent""#));
         log.set_silence(&host(), None);
-        assert!(read(&log, Some("1-1")).contains(r#""state":"answering""#));
+        assert!(read(&log, Some("1-1")).contains(r#""state":"responding""#));
         assert_eq!(read(&log, None), "id: 1-2\n\n");
     }
 }

@@ -75,11 +75,11 @@ async fn no_event_is_lost_or_doubled_if_a_host_is_late_or_silent_or_a_client_rec
     let mut other = Events::open(&a, &[]).await;
     other.expect("b silent").await;
     a.host.served.write(|writer| writer.set_life(&host_id("b"), HostLiveness::Live));
-    other.expect("b answering").await;
+    other.expect("b responding").await;
     other.expect("b/third").await;
 
     let mut events = Events::open(&a, &[("last-event-id", &last_id)]).await;
-    events.expect("b answering").await;
+    events.expect("b responding").await;
     events.expect("b/third").await;
     a.host.served.stop.cancel();
     assert_eq!(events.next().await, None);

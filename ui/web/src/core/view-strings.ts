@@ -56,7 +56,7 @@ export const viewStrings = {
   share: "Share",
   shareItem: "Share or save as a file…",
 
-  loginLevels: {
+  loginRoles: {
     view: "may see the map",
     logs: "may read logs and variables",
     lifecycle: "may start, stop and remove containers",

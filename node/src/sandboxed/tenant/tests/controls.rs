@@ -115,7 +115,7 @@ async fn the_service_cannot_control_a_host_even_with_stolen_tokens() {
         ask(map.streams.open(&host.id).await.unwrap(), request, token, body).await
     };
     assert_eq!(ask_host("GET /api/clock", None, Value::Null).await.0, StatusCode::OK);
-    let (_, link) = host.ask("POST /api/logins", None, json!({ "level": "host" })).await;
+    let (_, link) = host.ask("POST /api/logins", None, json!({ "role": "host" })).await;
     let (_, own_login) = ask_host("POST /api/login", None, json!({ "code": link["code"] })).await;
     let logs = format!("GET /api/hosts/{}/containers/{}/logs", host.id, "a".repeat(64));
     for token in [None, Some(own_login["token"].as_str().unwrap()), Some(&lasting_token(&key))] {

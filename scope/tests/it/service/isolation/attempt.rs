@@ -43,7 +43,7 @@ const AMBIGUOUS: [&str; 21] = [
 /// Headers that only proxies or other peers may set.
 const FORGED: [(&str, &str); 14] = [
     ("x-scope-tenant", "{other id}"),
-    ("x-scope-level", "host"),
+    ("x-scope-role", "host"),
     ("x-scope-client", "127.0.0.1"),
     ("x-scope-process", "127.0.0.1:1"),
     ("x-forwarded-prefix", "/t/{other}"),

@@ -91,7 +91,6 @@ impl Twin {
             is_outage: false,
             is_early: false,
             quiet_since: None,
-            change: String::new(),
             servers: Vec::new(),
         })
     }

@@ -57,7 +57,7 @@ fn absurd_numbers_in_a_file_cause_no_panic() {
     let file = recorded_file();
     let tables = [
         ("runs", "start started_at first last"),
-        ("stays", "id since until"),
+        ("sessions", "id since until"),
         ("snapshots", "position stay base"),
         ("log", "position first"),
         ("samples", "position base"),
@@ -83,7 +83,7 @@ fn hosts_with_malformed_or_huge_rows_are_unknown() {
         ("snapshots SET entries", pack(&vec![0; 17 << 20]), unknown),
         ("snapshots SET entries", pack(b"\x04host\x02\xff\xff\xff\xff"), "a(c18) b()"),
         ("log SET records", b"junk".to_vec(), unknown),
-        ("samples SET gauges", pack(&[0xff; 100]), "host-a(c18) host-b(db)"),
+        ("samples SET metrics", pack(&[0xff; 100]), "host-a(c18) host-b(db)"),
         ("minutes SET moments", vec![0xff; 100], "host-a(c18) host-b(db)"),
     ];
     for (column, value, want) in cases {

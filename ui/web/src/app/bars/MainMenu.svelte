@@ -55,7 +55,7 @@
     {#if status}
       <section aria-label={viewStrings.login}>
         <h2>
-          {account.isLoggedIn && status.level ? viewStrings.loginAs(status.level) : strings.loginNobody}
+          {account.isLoggedIn && status.role ? viewStrings.loginAs(status.role) : strings.loginNobody}
         </h2>
         <AccountDetails {account} {status} />
       </section>

@@ -286,9 +286,9 @@ export function formatCharts({ topologyId, id }: NodeCard): string {
   return `${topologyId}~${id.replace(/[%~,]/g, (char) => `%${char.charCodeAt(0).toString(16)}`)}`;
 }
 
-/** Reverses {@link formatCharts}. A link of 0.3 is a list such as `hosts~load1~a,hosts~load1~b`, and opens its first node. */
+/** Reverses {@link formatCharts}. */
 export function parseCharts(text: string): NodeCard | null {
-  const [, topologyId, id] = /^([^~,]+)~(?:[^~,]+~)?([^~,]+)/.exec(text) ?? [];
+  const [, topologyId, id] = /^([^~,]+)~([^~,]+)$/.exec(text) ?? [];
   return topologyId && id ? { topologyId, id: id.replace(/%(25|7e|2c)/g, decodeURIComponent) } : null;
 }
 

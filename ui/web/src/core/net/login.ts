@@ -2,13 +2,13 @@
 import { fields, record, shownText, text, timestamp, wholeNumber } from "../protocol/parse";
 
 /** What a token allows. Each role includes the roles before it. */
-export const LEVELS = ["view", "logs", "lifecycle", "exec", "host"] as const;
-export type Level = (typeof LEVELS)[number];
+export const ROLES = ["view", "logs", "lifecycle", "exec", "host"] as const;
+export type Role = (typeof ROLES)[number];
 
 /** The response of `GET api/login`. */
 export interface LoginStatus {
   /** `null` if this browser may not even see the map. */
-  level: Level | null;
+  role: Role | null;
   /** ID of the token. Empty if nobody is logged in. */
   id: string;
   expiresMs: number | null;
@@ -36,13 +36,13 @@ export type LoginLink =
   /** A code that the peer exchanges once for a token. */
   { code: string } | { token: string };
 
-export function parseLevel(raw: unknown): Level | null {
-  return LEVELS.find((level) => level === raw) ?? null;
+export function parseRole(raw: unknown): Role | null {
+  return ROLES.find((role) => role === raw) ?? null;
 }
 
-/** Whether `level` includes `needed`. */
-export function includes(level: Level | null, needed: Level): boolean {
-  return level !== null && LEVELS.indexOf(level) >= LEVELS.indexOf(needed);
+/** Whether `role` includes `needed`. */
+export function includes(role: Role | null, needed: Role): boolean {
+  return role !== null && ROLES.indexOf(role) >= ROLES.indexOf(needed);
 }
 
 /** Parses `GET api/login`. Returns `null` if the response is not an object. */
@@ -50,7 +50,7 @@ export function parseLoginStatus(raw: unknown): LoginStatus | null {
   const f = fields<"LoginStatus">(raw);
   return (
     f && {
-      level: parseLevel(f.level),
+      role: parseRole(f.role),
       id: text(f.id),
       expiresMs: timestamp(f.expires),
       leftMs: wholeNumber(f.expiresIn) * 1000,
@@ -89,12 +89,13 @@ export function withoutLogin(hash: string): string {
 }
 
 /** The role in a token. Anyone can read it, because tokens are signed and not encrypted. `null` if it cannot be read. */
-export function levelOfToken(token: string): Level | null {
+export function roleOfToken(token: string): Role | null {
   const [, , payload = ""] = token.split(".");
   try {
     // The signature after the JSON text is binary. Its length is always 64 bytes.
     const message = atob(payload.replaceAll("-", "+").replaceAll("_", "/")).slice(0, -64);
-    return parseLevel(record(JSON.parse(message))?.level);
+    // Signed tokens keep their form, so their claim for the role is still called `level`.
+    return parseRole(record(JSON.parse(message))?.level);
   } catch {
     return null;
   }

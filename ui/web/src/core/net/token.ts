@@ -4,7 +4,7 @@
  *
  * A wall screen or frame can have its own token, which stays in its address. So it needs no storage, and has no effect on other tabs.
  */
-import { levelOfToken, parseLoginLink } from "./login";
+import { roleOfToken, parseLoginLink } from "./login";
 import { parseHash, screenOf } from "../model/url";
 import { recall, remember, storageKey } from "../browser/storage";
 
@@ -38,7 +38,7 @@ window.addEventListener("storage", (event) => {
 /** The token in the hash of a wall screen or frame. Empty unless its role is `view`, because everybody at a screen can read its address. */
 export function screenTokenIn(hash: string): string {
   const link = isFramed || screenOf(parseHash(hash)) !== "" ? parseLoginLink(hash) : null;
-  return link && "token" in link && levelOfToken(link.token) === "view" ? link.token : "";
+  return link && "token" in link && roleOfToken(link.token) === "view" ? link.token : "";
 }
 
 /** Empty without a token. */

@@ -133,7 +133,7 @@ function parseRelation(raw: unknown, names: Fields<"CounterName">[]): Relation |
       service: shownText(f.service),
       masquerade: text(f.masquerade),
       name: shownText(f.name),
-      reportedBy: list(f.toldBy, (host) => shownText(host) || null),
+      reportedBy: list(f.reportedBy, (host) => shownText(host) || null),
     }
   );
 }

@@ -7,11 +7,11 @@
   import Prose from "../../core/kit/Prose.svelte";
 
   let { account, status }: { account: Account; status: LoginStatus } = $props();
-  const { level } = $derived(status);
+  const { role } = $derived(status);
   const rights = $derived.by(() => {
-    if (!level) return viewStrings.loginMayNothing;
-    if (account.isHosted && level === "lifecycle") return viewStrings.invitationLifecycle;
-    return viewStrings.loginLevels[level];
+    if (!role) return viewStrings.loginMayNothing;
+    if (account.isHosted && role === "lifecycle") return viewStrings.invitationLifecycle;
+    return viewStrings.loginRoles[role];
   });
 </script>
 

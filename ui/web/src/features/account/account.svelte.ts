@@ -13,7 +13,7 @@ import {
 import {
   httpsAddress,
   isPrivate,
-  levelOfToken,
+  roleOfToken,
   parseLoginLink,
   parseLoginStatus,
   withoutLogin,
@@ -31,7 +31,7 @@ import { strings } from "../../core/strings";
 const STATUS_INTERVAL_MS = 60_000;
 
 const SHUT_OUT: LoginStatus = {
-  level: null,
+  role: null,
   id: "",
   expiresMs: null,
   leftMs: 0,
@@ -64,7 +64,7 @@ export class Account {
   /** Whether the browser has a token. */
   readonly isLoggedIn = $derived(this.status !== null && this.status.id !== "");
   /** Whether the page shows only the login: this browser may not see the map, or waits for another device. */
-  readonly isShutOut = $derived(this.status?.level === null || this.deviceRequest !== null);
+  readonly isShutOut = $derived(this.status?.role === null || this.deviceRequest !== null);
   /** Whether a service hosts this page. Then nobody can control hosts here. */
   readonly isHosted = $derived(this.status?.isHosted === true);
   /** Whether the token comes from single sign-on on this page. On a host, such a token begins with the ID token. */
@@ -205,7 +205,7 @@ export class Account {
   async use(link: LoginLink): Promise<void> {
     this.problem = "";
     // The role of a code is not known before it is used. So a code is never sent without encryption.
-    const isHarmless = "token" in link && levelOfToken(link.token) === "view";
+    const isHarmless = "token" in link && roleOfToken(link.token) === "view";
     if (!isHarmless && !this.mayLogIn(this.status)) {
       this.unused = link;
       this.problem = strings.loginInsecure;
@@ -214,7 +214,7 @@ export class Account {
     this.unused = null;
     const token = "token" in link ? link.token : await this.exchange(link.code);
     if (token === "") return;
-    if (this.isForView && levelOfToken(token) === "view" && this.isLoggedIn) return;
+    if (this.isForView && roleOfToken(token) === "view" && this.isLoggedIn) return;
     // Other tabs use a stored token at once. So the page checks the new token with the peer before it stores it.
     const outcome = await this.ask(token);
     if (!outcome.ok && outcome.status >= 400 && outcome.status < 500) {

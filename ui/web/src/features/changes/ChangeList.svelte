@@ -43,7 +43,8 @@
       ...(session.hasPast ? [columns.past] : []),
     ]}
     {rows}
-    keyOf={({ kind, subject, connection }) => kind + (connection ? connectionKey(connection) : endKey(subject))}
+    keyOf={({ kind, subject, connection }) =>
+      kind + (connection ? connectionKey(connection) : endKey(subject))}
   >
     {#snippet cells(change)}
       {@const { atMs, kind, subject, connection, nodes } = change}

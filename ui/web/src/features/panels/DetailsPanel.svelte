@@ -71,7 +71,7 @@
     let obstacle = "";
     if (session.isPast || detail.status === "gone") obstacle = panelStrings.values.past;
     else if (account.isHosted) obstacle = panelStrings.values.hosted;
-    else if (!includes(account.status?.level ?? null, "logs")) obstacle = panelStrings.values.login;
+    else if (!includes(account.status?.role ?? null, "logs")) obstacle = panelStrings.values.login;
     return { url: environmentUrl(document.baseURI, target), obstacle, epoch: account.epoch };
   });
   const status = $derived(summary && statusOf(summary, nowMs));

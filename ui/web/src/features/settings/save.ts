@@ -19,7 +19,7 @@ export interface Writer {
 type Recipient = Pick<Probe, "id" | "hostname">;
 
 export function hasRole({ account }: Writer): boolean {
-  return includes(account.status?.level ?? null, "lifecycle");
+  return includes(account.status?.role ?? null, "lifecycle");
 }
 
 /** An open mesh has no operator key. */

@@ -1,5 +1,5 @@
 /** Addresses that show a view to others, on a wall screen or in a frame. They contain no token above the role `view`. */
-import { levelOfToken, parseLoginLink } from "../../core/net/login";
+import { roleOfToken, parseLoginLink } from "../../core/net/login";
 import type { Screen, View } from "../../core/model/url";
 import { escapeXml } from "./xml";
 import { linkTo } from "../../core/net/view-link";
@@ -13,9 +13,9 @@ export function parsePasted(text: string): Pasted {
   const link = parseLoginLink(text);
   if (!link) return { kind: "unreadable" };
   // A code with a role is a delegated key, which only links above `view` have.
-  if ("code" in link) return { kind: levelOfToken(link.code) ? "strong" : "code" };
-  const level = levelOfToken(link.token);
-  return level === "view" ? { kind: "added", token: link.token } : { kind: level ? "strong" : "unreadable" };
+  if ("code" in link) return { kind: roleOfToken(link.code) ? "strong" : "code" };
+  const role = roleOfToken(link.token);
+  return role === "view" ? { kind: "added", token: link.token } : { kind: role ? "strong" : "unreadable" };
 }
 
 /** Open details and panels would cover the map. */
