@@ -70,8 +70,9 @@ AS_USER := $(if $(IS_ROOT),setpriv --bounding-set=-all --inh-caps=-all)
 # All tests use one build. clippy-driver compiles like rustc, and also checks the lints. `cargo clippy` sets the same variables, but
 # it does not compile.
 LINTING_CARGO := RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=--deny__CLIPPY_HACKERY__warnings cargo
-# The programs with full optimisation. `make build` puts a quick build into $(TARGET)/release.
-OPTIMISED := $(TARGET)/optimised
+# The programs with full optimisation, and the quick build of `make run`.
+RELEASE := $(TARGET)/release
+QUICK_BUILD := $(TARGET)/quick
 
 # The suites of Debian whose kernels scope/tests/e2e/kernels.rs boots: the oldest and the newest, and those between them.
 KERNELS := bullseye trixie-backports
@@ -111,18 +112,18 @@ help: ## list these commands
 
 .PHONY: run
 run: build ## build scope and start it as root; then open http://localhost:4040/
-	$(SUDO) $(TARGET)/release/scope launch $(ARGS)
+	$(SUDO) $(QUICK_BUILD)/scope launch $(ARGS)
 
 .PHONY: build
 build: estimate setup-run $(PAGE) ## build the web page, and the program with little optimisation
-	SCOPE_COMMIT=$(COMMIT) cargo build --locked --release --package scope
+	SCOPE_COMMIT=$(COMMIT) cargo build --locked --profile quick --package scope
 
 # The first build needs 10 to 25 minutes of CPU time, depending on the machine. More than five cores help little, because our crates depend
 # on each other.
 .PHONY: estimate
 estimate:
 	@cores=$$(($$(nproc) < 5 ? $$(nproc) : 5)); \
-	[ -e $(TARGET)/release/scope ] || echo "The first build takes $$((10 / cores + 1)) to $$((25 / cores + 2)) minutes with $$(nproc) cores."
+	[ -e $(QUICK_BUILD)/scope ] || echo "The first build takes $$((10 / cores + 1)) to $$((25 / cores + 2)) minutes with $$(nproc) cores."
 
 .PHONY: dist
 dist: setup-dist $(PAGE) ## build a static program and a Debian package for other machines, in target/dist
@@ -153,9 +154,9 @@ manifest: setup-kubernetes ## regenerate deploy/kubernetes.yaml from the Helm ch
 
 .PHONY: install
 install: setup-run $(PAGE) ## build the program with full optimisation, and install it in $(PREFIX)/bin; the default of PREFIX is /usr/local
-	@[ -e $(OPTIMISED)/scope ] || echo "The first optimised build takes 15 to 35 minutes on two cores."
-	SCOPE_COMMIT=$(COMMIT) cargo build --locked --profile optimised --package scope
-	$(SUDO) install -D -m 755 $(OPTIMISED)/scope $(DESTDIR)$(PREFIX)/bin/scope
+	@[ -e $(RELEASE)/scope ] || echo "The first optimised build takes 15 to 35 minutes on two cores."
+	SCOPE_COMMIT=$(COMMIT) cargo build --locked --release --package scope
+	$(SUDO) install -D -m 755 $(RELEASE)/scope $(DESTDIR)$(PREFIX)/bin/scope
 
 .PHONY: page
 page: setup-run $(PAGE) ## build the web page
@@ -294,9 +295,9 @@ fuzz-facts: build-incidents ## change the facts of recorded outages at random, a
 
 .PHONY: simulate
 simulate: ## simulate meshes of 100 and 1,000 peers; takes 40 minutes and 8 GB of memory
-	cargo run --locked --profile optimised --package gossip-sim -- --peers 100 \
+	cargo run --locked --release --package gossip-sim -- --peers 100 \
 		--check gossip/sim/baselines/100.txt
-	cargo run --locked --profile optimised --package gossip-sim -- --peers 1000 \
+	cargo run --locked --release --package gossip-sim -- --peers 1000 \
 		--scenario "join storm,at rest,a tenth busy,all busy" --check gossip/sim/baselines/1000.txt
 
 .PHONY: page-e2e quick-page-e2e other-page-e2e
@@ -309,7 +310,7 @@ page-e2e quick-page-e2e other-page-e2e: setup $(PAGE)
 
 .PHONY: unit-as-root
 unit-as-root: setup $(PAGE) ## run the unit tests that need root
-	$(call run-tests,$(AS_ROOT),--workspace --tests,$(NEEDS_ROOT))
+	$(call run-tests,$(AS_ROOT),--workspace --tests,$(NEEDS_ROOT),--run-ignored all)
 
 # `traffic` is statically linked, because it runs in containers without libraries.
 .PHONY: setup-e2e
@@ -370,7 +371,7 @@ incidents: build-incidents ## replay the recorded outages of real applications, 
 .PHONY: record-incidents
 record-incidents: setup-labs $(if $(filter kube,$(LAB)),setup setup-kubernetes) build build-incidents ## run the outages NAME of the lab LAB, and renew their recordings
 	$(if $(LAB),,$(error name a lab, for example `make record-incidents LAB=web NAME=api-hangs`. The labs are in benches/incidents/labs))
-	$(SUDO) env "PATH=$(PATH)" KUBE_BIN=$(KUBE_BIN) LAB_DIR=$(LAB_DIR) SCOPE_BIN=$(abspath $(TARGET))/release/scope INCIDENTS_BIN=$(abspath $(TARGET))/debug/incidents \
+	$(SUDO) env "PATH=$(PATH)" KUBE_BIN=$(KUBE_BIN) LAB_DIR=$(LAB_DIR) SCOPE_BIN=$(abspath $(QUICK_BUILD))/scope INCIDENTS_BIN=$(abspath $(TARGET))/debug/incidents \
 		benches/incidents/lab $(LAB) renew $(NAME)
 
 .PHONY: test-labs
@@ -446,13 +447,13 @@ BUILD_BENCH_MERGE := cargo build --locked --profile bench --package benches --bi
 bench-merge: ## measure how fast a peer merges what other hosts send; OLD=DIR compares with another checkout; JSON=1; CHART=FILE
 	$(if $(OLD),cd $(OLD) && $(BUILD_BENCH_MERGE) --target-dir target)
 	@$(BUILD_BENCH_MERGE)
-	@$(TARGET)/release/bench-merge $(if $(OLD),--against $(OLD)/target/release/bench-merge) $(if $(JSON),--json) $(if $(CHART),--chart $(CHART))
+	@$(RELEASE)/bench-merge $(if $(OLD),--against $(OLD)/target/release/bench-merge) $(if $(JSON),--json) $(if $(CHART),--chart $(CHART))
 
 .PHONY: bench-history
 # The allocator gets the settings of a peer, see scope/src/process/memory.rs.
 bench-history: export GLIBC_TUNABLES := glibc.malloc.arena_max=2:glibc.malloc.mmap_threshold=131072:glibc.malloc.trim_threshold=131072
 bench-history: build-costs ## measure the time for past maps, and the cost and size of the recording
-	$(OPTIMISED)/bench-history
+	$(RELEASE)/bench-history
 
 .PHONY: bench
 bench: ## run the benchmarks
@@ -461,13 +462,13 @@ bench: ## run the benchmarks
 # The programs in benches/costs, and what they run. `traffic` is statically linked, because it runs in containers without libraries.
 .PHONY: build-costs
 build-costs: $(PAGE)
-	cargo build --locked --quiet --profile optimised --package scope --package costs
-	cargo rustc --locked --quiet --profile optimised --package traffic -- -C target-feature=+crt-static -C strip=symbols
+	cargo build --locked --quiet --release --package scope --package costs
+	cargo rustc --locked --quiet --release --package traffic -- -C target-feature=+crt-static -C strip=symbols
 
 # Runs a program of benches/costs as root.
 .PHONY: cost-as-root
 cost-as-root: setup build-costs
-	@$(AS_ROOT) $(OPTIMISED)/$(COMMAND)
+	@$(AS_ROOT) $(RELEASE)/$(COMMAND)
 
 $(MODULES): $(WEB)/package-lock.json
 	cd $(WEB) && npm ci --no-audit --no-fund

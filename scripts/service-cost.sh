@@ -11,4 +11,4 @@ set -euo pipefail
 
 cd "$(dirname "$0")/.."
 make --no-print-directory build-costs
-"${CARGO_TARGET_DIR:-target}/optimised/service-cost"
+"${CARGO_TARGET_DIR:-target}/release/service-cost"

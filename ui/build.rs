@@ -1,13 +1,14 @@
 //! Embeds the page: generates the list of files in `web/dist` that `src/page.rs` includes.
 //!
-//! It does not build the page and needs no network. If the page was not built, a notice is embedded instead, so that this
-//! crate compiles with Rust alone.
+//! The Makefile builds the page first. If it is missing, a release build runs npm, so that `cargo install` gives a complete program. Other
+//! builds embed a notice instead, so that the tests need only Rust.
 
 use std::error::Error;
 use std::fmt::Write as _;
 use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 const DIST: &str = "web/dist";
 const UNBUILT: &str = "src/unbuilt.html";
@@ -18,6 +19,15 @@ fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo:rerun-if-changed=build.rs");
     println!("cargo:rerun-if-changed={DIST}");
     println!("cargo:rerun-if-changed={UNBUILT}");
+    if std::env::var("PROFILE")? == "release"
+        && !dist.join("index.html").is_file()
+        && let Err(reason) = build_page(&root.join("web"))
+    {
+        println!(
+            "cargo::error=cannot build the web page: {reason}. It needs Node.js and npm. `make page` checks their versions and builds it"
+        );
+        return Ok(());
+    }
     let mut files = Vec::new();
     if dist.join("index.html").is_file() {
         walk(&dist, &dist, &mut files)?;
@@ -28,6 +38,17 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
     let target = PathBuf::from(std::env::var("OUT_DIR")?).join("assets.rs");
     fs::write(target, list(&root, &files)?)?;
+    Ok(())
+}
+
+/// An error is one line for people.
+fn build_page(web: &Path) -> Result<(), String> {
+    for command in ["ci --no-audit --no-fund", "run build"] {
+        let status = Command::new("npm").args(command.split(' ')).current_dir(web).stdout(std::io::stderr()).status();
+        if !status.map_err(|error| format!("cannot start npm: {error}"))?.success() {
+            return Err(format!("`npm {command}` has failed in {}", web.display()));
+        }
+    }
     Ok(())
 }
 

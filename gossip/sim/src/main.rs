@@ -1,6 +1,6 @@
 //! Runs scenarios of the mesh in the simulator, and prints the results next to their targets.
 //!
-//! `cargo run --profile optimised -p gossip-sim -- [--peers 10,100,1000] [--scenario all|NAME,…] [--seed N]
+//! `cargo run --release -p gossip-sim -- [--peers 10,100,1000] [--scenario all|NAME,…] [--seed N]
 //! [--check FILE] [--accept FILE]`
 //!
 //! The program fails if an invariant is violated, or if a result is worse than in the file of `--check`. Missed targets

@@ -251,6 +251,7 @@ mod tests {
         }
 
         #[tokio::test]
+        #[ignore = "needs root: run `make unit-as-root`"]
         async fn a_shell_has_a_terminal_with_a_size_and_returns_its_exit_code() {
             let state_dir = tempfile::tempdir().unwrap();
             let sessions = sessions(state_dir.path());
@@ -269,6 +270,7 @@ mod tests {
         }
 
         #[tokio::test]
+        #[ignore = "needs root: run `make unit-as-root`"]
         async fn the_end_of_a_session_kills_all_processes_of_the_shell() {
             let state_dir = tempfile::tempdir().unwrap();
             let sessions = sessions(state_dir.path());
@@ -286,6 +288,7 @@ mod tests {
         }
 
         #[test]
+        #[ignore = "needs root: run `make unit-as-root`"]
         fn the_next_run_of_the_peer_kills_what_a_killed_peer_has_left_behind() {
             let state_dir = tempfile::tempdir().unwrap();
             let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();

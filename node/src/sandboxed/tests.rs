@@ -31,7 +31,7 @@ pub(crate) fn config(state_dir: &Path, mesh: Membership) -> Config {
         history: crate::shared::config::HistoryConfig::default(),
         notify: crate::shared::config::NotifyConfig::default(),
         demo: None,
-        sandboxed_arguments: [std::thread::current().name().unwrap(), "--exact", "--nocapture"]
+        sandboxed_arguments: [std::thread::current().name().unwrap(), "--exact", "--include-ignored", "--nocapture"]
             .map(str::to_owned)
             .into(),
         supervision: crate::shared::config::Supervision::default(),

@@ -10,7 +10,7 @@ use std::time::Duration;
 /// Number of lines that are printed of each log when its test fails.
 const TAIL_LINES: usize = 40;
 
-/// `target/debug` or `target/optimised`. Cargo puts programs there, and tests into its folder `deps`.
+/// `target/debug` or `target/release`. Cargo puts programs there, and tests into its folder `deps`.
 pub(crate) fn profile_directory() -> PathBuf {
     let program = std::env::current_exe().expect("/proc is mounted");
     program.ancestors().skip(1).find(|folder| !folder.ends_with("deps")).expect("a program is in a folder").to_owned()

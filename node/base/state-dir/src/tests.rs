@@ -161,6 +161,7 @@ mod needs_root {
     const OTHER_USER: u32 = 4321;
 
     #[test]
+    #[ignore = "needs root: run `make unit-as-root`"]
     fn a_directory_link_or_file_of_another_user_is_refused() {
         let dir = TempDir::new().unwrap();
         set_mode(dir.path(), 0o1777);
@@ -187,6 +188,7 @@ mod needs_root {
     }
 
     #[test]
+    #[ignore = "needs root: run `make unit-as-root`"]
     fn a_directory_of_root_that_a_group_can_write_to_is_refused() {
         let dir = TempDir::new().unwrap();
         set_mode(dir.path(), 0o770);

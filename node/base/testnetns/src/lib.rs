@@ -9,7 +9,7 @@ use rustix::thread::{UnshareFlags, gettid, unshare_unsafe};
 pub fn enter_new_netns() {
     // SAFETY: `NEWNET` changes only the network namespace of the thread, not its memory or descriptors.
     let unshared = unsafe { unshare_unsafe(UnshareFlags::NEWNET) };
-    unshared.expect("a new network namespace needs root: run `make e2e`");
+    unshared.expect("a new network namespace needs root: run `make unit-as-root`");
     loopback_up();
 }
 

@@ -251,6 +251,7 @@ mod needs_root {
     }
 
     #[test]
+    #[ignore = "needs root: run `make unit-as-root`"]
     fn addresses_on_the_loopback_interface_belong_to_the_host() {
         let add_and_read = || {
             ip("address add 203.0.113.77/32 dev lo label lo:0");

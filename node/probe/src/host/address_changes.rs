@@ -45,6 +45,7 @@ mod needs_root {
     use testnetns::with_new_netns;
 
     #[test]
+    #[ignore = "needs root: run `make unit-as-root`"]
     fn a_new_address_is_reported_once() {
         let add_address = || {
             let mut changes = AddressChanges::listen().unwrap();

@@ -133,6 +133,7 @@ mod tests {
         }
 
         #[test]
+        #[ignore = "needs root: run `make unit-as-root`"]
         fn only_questions_and_answers_pass_the_filter_and_each_only_once() {
             let test = || {
                 let packets = PacketSocket::open(&filter()).unwrap();
@@ -168,6 +169,7 @@ mod tests {
         }
 
         #[test]
+        #[ignore = "needs root: run `make unit-as-root`"]
         fn only_tcp_segments_with_data_of_the_dns_port_pass_the_filter() {
             let test = || {
                 let packets = PacketSocket::open(&filter()).unwrap();
@@ -187,6 +189,7 @@ mod tests {
         }
 
         #[test]
+        #[ignore = "needs root: run `make unit-as-root`"]
         fn dropped_packets_are_reported() {
             let test = || {
                 let packets = PacketSocket::open(&filter()).unwrap();

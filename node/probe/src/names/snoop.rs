@@ -259,6 +259,7 @@ mod tests {
         use testnetns::enter_new_netns;
 
         #[test]
+        #[ignore = "needs root: run `make unit-as-root`"]
         fn the_number_of_other_packets_is_estimated() {
             const SENT: u32 = 25 * PACKETS_PER_SAMPLE;
             enter_new_netns();

@@ -124,6 +124,7 @@ mod needs_root {
     }
 
     #[test]
+    #[ignore = "needs root: run `make unit-as-root`"]
     fn the_networks_are_those_of_the_hosts_namespace_not_of_ours() {
         let own = host(&probe(proc_of(std::process::id()).path(), None).round(read_clocks())).expect("a fact");
         with_new_netns(

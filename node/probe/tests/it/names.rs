@@ -181,6 +181,7 @@ mod needs_root {
     }
 
     #[tokio::test]
+    #[ignore = "needs root: run `make unit-as-root`"]
     async fn a_name_comes_from_the_hosts_dns_answer_and_not_from_forged_ones() {
         let host = Host::start();
         let nobody = SocketAddr::from((Ipv4Addr::LOCALHOST, 9));
@@ -211,6 +212,7 @@ mod needs_root {
     /// The gateway stands for the host, and the client and the server for two containers. The client sends queries to a DNS
     /// server in the server's namespace.
     #[tokio::test]
+    #[ignore = "needs root: run `make unit-as-root`"]
     async fn a_name_counts_only_for_the_container_that_asked() {
         let network = TestNetwork::new();
         // The gateway replaces the client's address in a query with its own address.

@@ -745,6 +745,7 @@ mod needs_root {
     use super::*;
 
     #[tokio::test]
+    #[ignore = "needs root: run `make unit-as-root`"]
     async fn the_probe_reports_its_scans_and_scans_early_when_a_container_starts() {
         let (updates, mut hub) = mpsc::channel(16);
         let (table, scanned) = watch::channel(Arc::default());

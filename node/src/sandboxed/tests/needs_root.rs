@@ -94,6 +94,7 @@ fn attack_host(host: &Path, own: &Path, victim: &Child) -> Vec<(&'static str, bo
 }
 
 #[tokio::test]
+#[ignore = "needs root: run `make unit-as-root`"]
 async fn a_hostile_sandboxed_process_cannot_reach_the_host() {
     in_sandboxed(async || {
         let host = path_of_host();
@@ -137,6 +138,7 @@ async fn ask(sandboxed: &SandboxedProcess, request: &str, source: &Value, token:
 }
 
 #[tokio::test]
+#[ignore = "needs root: run `make unit-as-root`"]
 async fn a_hostile_sandboxed_process_gets_nothing_from_the_privileged_process_without_a_credential() {
     in_sandboxed(async || {
         let operator = operator_key(&path_of_host());
@@ -182,6 +184,7 @@ async fn a_hostile_sandboxed_process_gets_nothing_from_the_privileged_process_wi
 }
 
 #[tokio::test]
+#[ignore = "needs root: run `make unit-as-root`"]
 async fn the_privileged_process_kills_a_sandboxed_process_whose_message_is_too_long() {
     in_sandboxed(async || {
         let sandboxed = SandboxedProcess::enter().unwrap();

@@ -84,6 +84,7 @@ mod needs_root {
     const LONG: Timespec = Timespec { tv_sec: 10, tv_nsec: 0 };
 
     #[test]
+    #[ignore = "needs root: run `make unit-as-root`"]
     fn a_short_connection_of_any_namespace_is_reported() {
         with_new_netns(
             || (),
@@ -126,6 +127,7 @@ mod needs_root {
     }
 
     #[test]
+    #[ignore = "needs root: run `make unit-as-root`"]
     fn a_feed_returns_the_connections_that_its_thread_received() {
         let namespaces: NetnsProcesses = ourselves();
         let mut feed = spawn(Path::new(PROC));

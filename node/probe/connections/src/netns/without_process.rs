@@ -229,6 +229,7 @@ mod tests {
         }
 
         #[test]
+        #[ignore = "needs root: run `make unit-as-root`"]
         fn a_socket_is_not_copied_if_its_class_could_change() {
             let sockets = [lone_socket()];
             let cases = [
@@ -247,6 +248,7 @@ mod tests {
         }
 
         #[test]
+        #[ignore = "needs root: run `make unit-as-root`"]
         fn the_namespace_of_a_thread_is_found_without_a_copy() {
             with_new_netns(bind, |thread, socket| {
                 let root = proc_with("3:net_cls:/vpn\n", "net_cls\t3\t2\t1\n", Some(thread));
@@ -256,6 +258,7 @@ mod tests {
         }
 
         #[test]
+        #[ignore = "needs root: run `make unit-as-root`"]
         fn only_a_few_sockets_of_a_process_are_copied_in_each_period() {
             let root = proc_with("0::/\n", "", None);
             let now = Instant::now();
@@ -269,6 +272,7 @@ mod tests {
         }
 
         #[test]
+        #[ignore = "needs root: run `make unit-as-root`"]
         fn a_namespace_that_needs_a_copy_is_read_once_per_interval() {
             let root = proc_with("0::/\n", "", None);
             let now = Instant::now();

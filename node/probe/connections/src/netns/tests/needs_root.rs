@@ -31,6 +31,7 @@ fn isolated_scanner() -> NetnsScanner {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn sockets_of_another_namespace_are_found_and_our_threads_stay_in_their_own() {
     let before = of(Path::new(PROC), std::process::id()).unwrap();
     with_new_netns(
@@ -68,6 +69,7 @@ fn sockets_of_another_namespace_are_found_and_our_threads_stay_in_their_own() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn run_in_netns_runs_in_that_namespace_and_returns_its_cpu_time() {
     with_new_netns(
         || (),
@@ -85,6 +87,7 @@ fn run_in_netns_runs_in_that_namespace_and_returns_its_cpu_time() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_quiet_namespace_is_not_dumped_again_and_a_change_is_found_at_once() {
     with_new_netns(
         || trio(Ipv4Addr::LOCALHOST),
@@ -125,6 +128,7 @@ fn with_own(namespaces: &[Netns]) -> NetnsScanFocus {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn an_idle_namespace_is_read_twice_a_minute_until_it_has_a_new_process() {
     with_new_netns(addresses_up, |thread, ()| {
         let netns = of(Path::new(PROC), thread).unwrap();
@@ -145,6 +149,7 @@ fn an_idle_namespace_is_read_twice_a_minute_until_it_has_a_new_process() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_sleeping_namespace_is_read_every_two_minutes_and_when_it_wakes_up() {
     let start_cat = || {
         addresses_up();
@@ -180,6 +185,7 @@ fn a_sleeping_namespace_is_read_every_two_minutes_and_when_it_wakes_up() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_namespace_without_reported_connections_is_read_once_per_interval() {
     with_new_netns(
         || {
@@ -213,6 +219,7 @@ fn a_namespace_without_reported_connections_is_read_once_per_interval() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn closed_connections_are_included_only_on_request() {
     with_new_netns(
         || trio(Ipv4Addr::LOCALHOST),
@@ -257,6 +264,7 @@ fn closed_connections_are_included_only_on_request() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_half_closed_connection_is_open_while_a_process_holds_it() {
     with_new_netns(
         || trio(Ipv4Addr::LOCALHOST),
@@ -278,6 +286,7 @@ fn a_half_closed_connection_is_open_while_a_process_holds_it() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_namespace_with_only_listeners_is_not_dumped() {
     with_new_netns(
         || TcpListener::bind((Ipv6Addr::UNSPECIFIED, 0)).unwrap(),
@@ -293,6 +302,7 @@ fn a_namespace_with_only_listeners_is_not_dumped() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn without_privileges_sockets_are_read_from_proc() {
     with_new_netns(
         || trio(Ipv4Addr::LOCALHOST),
@@ -323,6 +333,7 @@ fn none() -> CapabilitySet {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn counters_of_a_quiet_namespace_are_read_once_per_interval() {
     with_new_netns(
         || trio(Ipv4Addr::LOCALHOST),
@@ -351,6 +362,7 @@ fn counters_of_a_quiet_namespace_are_read_once_per_interval() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn without_viewers_the_counters_of_many_connections_are_read_once_a_minute() {
     with_new_netns(
         || {
@@ -387,6 +399,7 @@ fn find_socket(scan: &NetnsScan, stream: &TcpStream) -> InetSocket {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn udp_sockets_are_read_again_although_their_number_is_the_same() {
     let pair = |address: &str| {
         let server = UdpSocket::bind(address).unwrap();
@@ -428,6 +441,7 @@ fn udp_sockets_are_read_again_although_their_number_is_the_same() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn an_expected_udp_socket_is_read_at_once() {
     with_new_netns(addresses_up, |thread, ()| {
         let netns = of(Path::new(PROC), thread).unwrap();
@@ -447,6 +461,7 @@ fn an_expected_udp_socket_is_read_at_once() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_namespace_has_its_own_addresses() {
     with_new_netns(
         || (),
@@ -474,6 +489,7 @@ fn a_namespace_has_its_own_addresses() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_mounted_namespace_without_sockets_is_scanned_until_its_file_is_removed() {
     with_new_netns(addresses_up, |thread, ()| {
         let netns = of(Path::new(PROC), thread).unwrap();
@@ -504,12 +520,14 @@ fn a_mounted_namespace_without_sockets_is_scanned_until_its_file_is_removed() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_server_that_closes_first_never_counts_as_a_client() {
     assert_no_scan_is_reversed(|clients, servers| drop((servers, clients)));
 }
 
 /// HAProxy ends its health checks in this way.
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_client_that_resets_its_connection_never_counts_as_a_server() {
     assert_no_scan_is_reversed(|clients, _servers| {
         for client in clients {
@@ -549,6 +567,7 @@ fn assert_no_scan_is_reversed(close: fn(Vec<TcpStream>, Vec<TcpStream>)) {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_second_reading_confirms_only_a_real_client() {
     enter_new_netns();
     let trio = trio(Ipv4Addr::LOCALHOST);

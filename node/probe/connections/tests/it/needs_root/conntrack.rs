@@ -132,6 +132,7 @@ fn flush(world: &TestNetwork) {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_dump_has_all_translations_and_flows() {
     let world = TestNetwork::new();
     let _kept = traffic(&world);
@@ -139,6 +140,7 @@ fn a_dump_has_all_translations_and_flows() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_dump_stops_at_its_limit() {
     let world = TestNetwork::new();
     let _kept = traffic(&world);
@@ -154,6 +156,7 @@ fn a_dump_stops_at_its_limit() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn events_and_dump_give_the_same_translations() {
     let world = TestNetwork::new();
     let mut listener = listen(&world, options());
@@ -183,6 +186,7 @@ fn events_and_dump_give_the_same_translations() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_destroyed_entry_is_removed_but_its_translation_stays() {
     let world = TestNetwork::new();
     let mut listener = listen(&world, options());
@@ -198,6 +202,7 @@ fn a_destroyed_entry_is_removed_but_its_translation_stays() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_queue_overflow_is_reported_and_a_dump_corrects_the_table() {
     const FLOWS: u16 = 200; // more events than the listener's buffer can hold
     let world = TestNetwork::new();
@@ -229,6 +234,7 @@ fn a_queue_overflow_is_reported_and_a_dump_corrects_the_table() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn entries_older_than_the_listener_are_removed_by_a_dump() {
     let world = TestNetwork::new();
     let _kept = world.ask(40008, "[fd41::2]:55", "[fd41::2]:55");

@@ -122,6 +122,7 @@ fn ancestors(pid: u32) -> Vec<ProcessId> {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_thousand_short_connections_are_counted_with_both_processes() {
     const COUNT: u64 = 1000;
     in_new_netns(|netns| {
@@ -156,6 +157,7 @@ fn a_thousand_short_connections_are_counted_with_both_processes() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn addresses_have_the_ip_version_of_the_connection() {
     in_new_netns(|netns| {
         let (mut tracer, _news) = load();
@@ -184,6 +186,7 @@ fn connecting(port: u16, wrapped_in: &[&str]) -> Child {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_process_that_connects_and_exits_has_its_name_and_ancestors() {
     let cases: [&[&str]; 2] = [&[], &["unshare", "--pid", "--fork", "--kill-child"]];
     in_new_netns(|netns| {
@@ -210,6 +213,7 @@ fn a_process_that_connects_and_exits_has_its_name_and_ancestors() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn the_client_is_the_process_that_connected_and_the_server_the_last_to_close() {
     in_new_netns(|netns| {
         let (mut tracer, _news) = load();
@@ -229,6 +233,7 @@ fn the_client_is_the_process_that_connected_and_the_server_the_last_to_close() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_reset_is_attributed_only_to_the_process_that_sent_it() {
     in_new_netns(|netns| {
         let (mut tracer, _news) = load();
@@ -254,6 +259,7 @@ fn a_reset_is_attributed_only_to_the_process_that_sent_it() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_connection_that_was_never_established_is_not_counted() {
     in_new_netns(|netns| {
         let (mut tracer, _news) = load();
@@ -271,6 +277,7 @@ fn a_connection_that_was_never_established_is_not_counted() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn failed_attempts_are_counted_and_successes_only_after_a_failure() {
     in_new_netns(|netns| {
         let (mut tracer, _news) = load();
@@ -295,6 +302,7 @@ fn failed_attempts_are_counted_and_successes_only_after_a_failure() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn an_older_connection_has_the_process_that_closes_it_and_no_direction() {
     in_new_netns(|netns| {
         let listener = listen(Ipv4Addr::LOCALHOST, 80);
@@ -312,6 +320,7 @@ fn an_older_connection_has_the_process_that_closes_it_and_no_direction() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn processes_and_connections_of_another_host_are_not_reported() {
     let proc = tempfile::tempdir().expect("a directory");
     std::fs::create_dir_all(proc.path().join("1/ns")).expect("made");
@@ -332,6 +341,7 @@ fn processes_and_connections_of_another_host_are_not_reported() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn the_end_of_a_listed_connection_has_the_cookie_of_its_socket() {
     in_new_netns(|netns| {
         let (mut tracer, _news) = load();
@@ -353,6 +363,7 @@ fn the_end_of_a_listed_connection_has_the_cookie_of_its_socket() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn connections_that_do_not_fit_are_counted_as_lost() {
     const CLIENTS: u32 = 17_000; // each client causes two entries, and there is room for 32,768
     in_new_netns(|netns| {
@@ -381,6 +392,7 @@ fn connections_that_do_not_fit_are_counted_as_lost() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn only_the_first_connection_of_a_flow_is_news() {
     in_new_netns(|netns| {
         let (mut tracer, mut news) = load();
@@ -405,6 +417,7 @@ fn only_the_first_connection_of_a_flow_is_news() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn only_the_first_of_many_new_clients_wakes_the_reader() {
     in_new_netns(|netns| {
         let listener = listen(Ipv4Addr::LOCALHOST, 0);
@@ -426,6 +439,7 @@ fn only_the_first_of_many_new_clients_wakes_the_reader() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_client_in_a_series_is_news_only_if_it_still_runs_at_the_second_check() {
     in_new_netns(|netns| {
         let (_tracer, mut news) = load();
@@ -457,6 +471,7 @@ fn a_client_in_a_series_is_news_only_if_it_still_runs_at_the_second_check() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_listener_that_opens_or_closes_is_news() {
     in_new_netns(|netns| {
         let (_tracer, mut news) = load();
@@ -471,6 +486,7 @@ fn a_listener_that_opens_or_closes_is_news() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_watcher_reports_namespaces_with_news_until_it_is_dropped() {
     in_new_netns(|netns| {
         let (_tracer, news) = load();
@@ -493,6 +509,7 @@ fn a_watcher_reports_namespaces_with_news_until_it_is_dropped() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn holders_are_all_processes_that_have_a_socket_open() {
     in_new_netns(|_| {
         let (mut tracer, _news) = load();

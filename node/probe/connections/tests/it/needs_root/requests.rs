@@ -55,11 +55,13 @@ const GET: &[u8] = b">GET / HTTP/1.1\r\n\r\n";
 const OK: &[u8] = b"<HTTP/1.1 200 OK\r\n\r\n";
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn both_ends_count_the_same_requests() {
     check_conversations(start());
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn the_programs_without_btf_count_the_same() {
     check_conversations(start_without_btf());
 }
@@ -140,6 +142,7 @@ fn check_conversations((mut counter, netns): (RequestCounter, Netns)) {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn requests_without_a_response_are_listed_with_their_age() {
     let (mut counter, netns) = start();
     let listener = TcpListener::bind("127.0.0.1:80").expect("a port");
@@ -181,6 +184,7 @@ fn requests_without_a_response_are_listed_with_their_age() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_request_that_its_client_gives_up_has_the_time_of_its_wait() {
     let (mut counter, netns) = start();
     let listener = TcpListener::bind("127.0.0.1:80").expect("a port");
@@ -198,6 +202,7 @@ fn a_request_that_its_client_gives_up_has_the_time_of_its_wait() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn a_full_map_and_a_pause_lose_no_packet() {
     let (mut counter, netns) = start();
     let listener = TcpListener::bind("0.0.0.0:80").expect("a port");
@@ -217,11 +222,13 @@ fn a_full_map_and_a_pause_lose_no_packet() {
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn dns_responses_are_paired_with_their_queries() {
     check_dns(start());
 }
 
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn the_programs_without_btf_pair_them_too() {
     check_dns(start_without_btf());
 }
@@ -252,6 +259,7 @@ fn check_dns((mut counter, netns): (RequestCounter, Netns)) {
 
 /// The times of the test itself enclose those of the packets.
 #[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn the_latency_is_between_the_time_of_the_server_and_that_of_the_client() {
     let (mut counter, netns) = start();
     let listener = TcpListener::bind("127.0.0.1:80").expect("a port");

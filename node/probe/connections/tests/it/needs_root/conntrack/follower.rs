@@ -63,6 +63,7 @@ fn proc() -> PathBuf {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: run `make unit-as-root`"]
 async fn the_table_follows_events() {
     let world = TestNetwork::new();
     let following = Following::start(&world.gateway, proc());
@@ -77,6 +78,7 @@ async fn the_table_follows_events() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: run `make unit-as-root`"]
 async fn the_thread_ends_when_the_last_handle_is_dropped() {
     let world = TestNetwork::new();
     let Following { follower, stop } = Following::start(&world.gateway, proc());
@@ -92,6 +94,7 @@ async fn the_thread_ends_when_the_last_handle_is_dropped() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: run `make unit-as-root`"]
 async fn lost_events_are_counted_and_a_dump_corrects_the_table() {
     const FLOWS: u16 = 25_000; // more than the queue holds
     let world = TestNetwork::new();
@@ -114,6 +117,7 @@ async fn lost_events_are_counted_and_a_dump_corrects_the_table() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: run `make unit-as-root`"]
 async fn a_flood_of_new_flows_makes_the_follower_use_dumps() {
     let world = TestNetwork::new();
     let following = Following::start(&world.gateway, proc());
@@ -134,6 +138,7 @@ async fn a_flood_of_new_flows_makes_the_follower_use_dumps() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: run `make unit-as-root`"]
 async fn untranslated_connections_count_for_the_budget_by_their_samples() {
     let world = TestNetwork::new();
     let following = Following::start(&world.gateway, proc());
@@ -151,6 +156,7 @@ async fn untranslated_connections_count_for_the_budget_by_their_samples() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: run `make unit-as-root`"]
 async fn without_events_the_follower_uses_dumps_and_reports_it() {
     let world = TestNetwork::new();
     let set_events = |value: &'static str| {
@@ -169,6 +175,7 @@ async fn without_events_the_follower_uses_dumps_and_reports_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: run `make unit-as-root`"]
 async fn a_kernel_without_conntrack_is_reported_and_checked_again() {
     let empty = tempfile::tempdir().expect("a directory");
     let world = TestNetwork::new();
@@ -185,6 +192,7 @@ async fn a_kernel_without_conntrack_is_reported_and_checked_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: run `make unit-as-root`"]
 async fn without_permission_the_reason_says_what_to_do() {
     let world = TestNetwork::new();
     world.gateway.run(|| {
