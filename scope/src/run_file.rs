@@ -1,6 +1,5 @@
 //! The run file, which tells `scope stop` and `scope status` which peer runs. It exists while the peer works.
 
-use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
@@ -53,11 +52,9 @@ pub(crate) struct RunSettings {
     pub(crate) sandbox_gaps: Vec<String>,
 }
 
-/// Start time of a process, field 22 of `/proc/PID/stat` (proc_pid_stat(5)).
+/// Start time of a process, in clock ticks since the boot.
 fn start_time(pid: i32) -> Option<u64> {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    let (_, after_comm) = stat.rsplit_once(") ")?;
-    after_comm.split(' ').nth(19)?.parse().ok()
+    Some(procfs::process::Process::new(pid).ok()?.stat().ok()?.starttime)
 }
 
 impl RunFile {
@@ -119,6 +116,7 @@ impl Drop for RunFileGuard {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::fs::Permissions;
     use std::os::unix::fs::PermissionsExt;
 

@@ -217,8 +217,8 @@ impl HostProbe {
     /// CPU, memory and load; `None` if one of these values cannot be read.
     fn metrics(&mut self, now: ClockReading) -> Option<HostMetrics> {
         let read = |file: &str| kernel_file::read(&self.config.proc_root.join(file)).ok();
-        let cpu = CpuTimes::parse(&read("stat")?)?;
-        let memory = HostMemory::parse(&read("meminfo")?)?;
+        let cpu = CpuTimes::read(&self.config.proc_root)?;
+        let memory = HostMemory::read(&self.config.proc_root)?;
         let load1 = load1_hundredths(&read("loadavg")?)?;
         let disk_io = read("diskstats").and_then(|text| self.disks.total(parse_diskstats(&text)));
         self.disk_io.record(now.clock, disk_io.map(|counters| ((), counters)));

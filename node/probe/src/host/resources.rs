@@ -1,9 +1,8 @@
 //! CPU, memory and load of the whole machine, from `/proc/stat`, `/proc/meminfo` and `/proc/loadavg` (proc(5)).
 
-use std::fs;
 use std::path::Path;
 
-use procfs::{FromRead, LoadAverage};
+use procfs::{FromRead, FromReadSI, KernelStats, LoadAverage, Meminfo};
 use topology::Timestamp;
 
 /// Boot time, CPUs and memory of the machine.
@@ -21,38 +20,29 @@ impl HostResources {
     /// Reads all values. If a value cannot be read, the number of CPUs is one, and any other value is zero.
     #[must_use]
     pub fn read(proc_root: &Path) -> Self {
-        let stat = fs::read_to_string(proc_root.join("stat")).unwrap_or_default();
-        let mut kernel = Self { booted_at: booted_at(&stat).unwrap_or_default(), cpus: 1, memory_bytes: 0 };
-        kernel.take_capacity(&stat, proc_root);
-        kernel
+        let mut resources = Self { booted_at: Timestamp(0), cpus: 1, memory_bytes: 0 };
+        resources.refresh(proc_root);
+        resources
     }
 
     /// Reads all values again. The number of CPUs and the memory size can change in a virtual machine. The boot time has whole
     /// seconds, so the smallest step of the clock can change it by one. Such a change is ignored.
     pub fn refresh(&mut self, proc_root: &Path) {
-        let stat = fs::read_to_string(proc_root.join("stat")).unwrap_or_default();
-        self.booted_at = booted_at(&stat).filter(|at| at.0.abs_diff(self.booted_at.0) > 1000).unwrap_or(self.booted_at);
-        self.take_capacity(&stat, proc_root);
-    }
-
-    fn take_capacity(&mut self, stat: &str, proc_root: &Path) {
-        let meminfo = fs::read_to_string(proc_root.join("meminfo")).unwrap_or_default();
-        self.cpus = cpus(stat).unwrap_or(self.cpus);
-        self.memory_bytes =
-            HostMemory::parse(&meminfo).map_or(self.memory_bytes, |memory| memory.total_kib.saturating_mul(1024));
+        if let Some(stats) = kernel_stats(proc_root) {
+            let booted_at = Timestamp(stats.btime.saturating_mul(1000));
+            if booted_at.0.abs_diff(self.booted_at.0) > 1000 {
+                self.booted_at = booted_at;
+            }
+            self.cpus = u32::try_from(stats.cpu_time.len()).unwrap_or(u32::MAX).max(1);
+        }
+        if let Some(memory) = HostMemory::read(proc_root) {
+            self.memory_bytes = memory.total_kib.saturating_mul(1024);
+        }
     }
 }
 
-fn booted_at(stat: &str) -> Option<Timestamp> {
-    let seconds: u64 = stat.lines().find_map(|line| line.strip_prefix("btime "))?.trim().parse().ok()?;
-    Some(Timestamp(seconds.saturating_mul(1000)))
-}
-
-/// Number of `cpuN` lines; `None` if there is none.
-fn cpus(stat: &str) -> Option<u32> {
-    let of_one =
-        |line: &&str| line.strip_prefix("cpu").is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
-    u32::try_from(stat.lines().filter(of_one).count()).ok().filter(|count| *count > 0)
+fn kernel_stats(proc_root: &Path) -> Option<KernelStats> {
+    KernelStats::from_file(proc_root.join("stat"), procfs::current_system_info()).ok()
 }
 
 /// CPU time of the whole machine since boot, in clock ticks.
@@ -65,14 +55,14 @@ pub struct CpuTimes {
 }
 
 impl CpuTimes {
-    /// Parses `/proc/stat`. The fields after `steal` are left out, because the time of guests is already part of `user`
-    /// and `nice`.
+    /// Reads `/proc/stat`. The time of guests is left out, because it is already part of `user` and `nice`.
     #[must_use]
-    pub fn parse(stat: &str) -> Option<Self> {
-        let fields = stat.lines().find_map(|line| line.strip_prefix("cpu "))?.split_ascii_whitespace();
-        let times = fields.take(8).map(str::parse).collect::<Result<Vec<u64>, _>>().ok()?;
-        let idle = times.get(3)?.saturating_add(times.get(4).copied().unwrap_or(0));
-        Some(Self { total: times.into_iter().fold(0, u64::saturating_add), idle })
+    pub fn read(proc_root: &Path) -> Option<Self> {
+        let times = kernel_stats(proc_root)?.total;
+        let idle = times.idle.saturating_add(times.iowait.unwrap_or(0));
+        let busy =
+            [times.user, times.nice, times.system].into_iter().chain(times.irq).chain(times.softirq).chain(times.steal);
+        Some(Self { total: busy.fold(idle, u64::saturating_add), idle })
     }
 
     /// Share of the CPU time since `before` that was not idle, in hundredths of a percent. Zero if no time has passed. The
@@ -98,21 +88,16 @@ pub struct HostMemory {
 }
 
 impl HostMemory {
-    /// Parses `/proc/meminfo`. Kernels before 3.14 do not report available memory, so free and cached pages are used
-    /// instead. The crate `procfs` fails unless the file has a dozen further fields.
+    /// Reads `/proc/meminfo`. Kernels before 3.14 do not report available memory, so free and cached pages are used instead.
     #[must_use]
-    pub fn parse(meminfo: &str) -> Option<Self> {
-        let field = |name: &str| {
-            let value = meminfo.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
-            value.split_ascii_whitespace().next()?.parse::<u64>().ok()
-        };
-        let older = || ["MemFree", "Buffers", "Cached"].into_iter().filter_map(field).fold(0, u64::saturating_add);
-        let swap = field("SwapTotal").filter(|total| *total > 0).zip(field("SwapFree"));
-        let swap_kib = swap.map(|(total, free)| [total.saturating_sub(free), total]);
+    pub fn read(proc_root: &Path) -> Option<Self> {
+        let memory = Meminfo::from_file(proc_root.join("meminfo")).ok()?;
+        let estimate = memory.mem_free.saturating_add(memory.buffers).saturating_add(memory.cached);
+        let swap = [memory.swap_total.saturating_sub(memory.swap_free), memory.swap_total];
         Some(Self {
-            total_kib: field("MemTotal")?,
-            available_kib: field("MemAvailable").unwrap_or_else(older),
-            swap_kib,
+            total_kib: memory.mem_total / 1024,
+            available_kib: memory.mem_available.unwrap_or(estimate) / 1024,
+            swap_kib: (memory.swap_total > 0).then(|| swap.map(|bytes| bytes / 1024)),
         })
     }
 }
@@ -137,15 +122,25 @@ cpu1 50 5 25 400 20 2 3 5 0 0
 intr 1 2 3
 ctxt 4
 btime 1795339800
+processes 5
 ";
+
+    const MEMINFO: &str = include_str!("../../tests/fixtures/proc/debian/meminfo");
+
+    fn proc_with(file: &str, text: &str) -> tempfile::TempDir {
+        let proc_root = tempfile::tempdir().unwrap();
+        std::fs::write(proc_root.path().join(file), text).unwrap();
+        proc_root
+    }
 
     #[test]
     fn stat_has_boot_time_cpus_and_times() {
-        assert_eq!(booted_at(STAT), Some(Timestamp(1_795_339_800_000)));
-        assert_eq!(cpus(STAT), Some(2));
-        assert_eq!(CpuTimes::parse(STAT), Some(CpuTimes { total: 1020, idle: 840 }));
+        let proc_root = proc_with("stat", STAT);
+        let want = HostResources { booted_at: Timestamp(1_795_339_800_000), cpus: 2, memory_bytes: 0 };
+        assert_eq!(HostResources::read(proc_root.path()), want);
+        assert_eq!(CpuTimes::read(proc_root.path()), Some(CpuTimes { total: 1020, idle: 840 }));
         for text in ["", "cpu", "cpu ", "cpu  1 2", "cpu  1 2 x 4", "cpu  -1 2 3 4"] {
-            assert_eq!((CpuTimes::parse(text), booted_at(text), cpus(text)), (None, None, None), "{text:?}");
+            assert_eq!(CpuTimes::read(proc_with("stat", text).path()), None, "{text:?}");
         }
     }
 
@@ -169,19 +164,17 @@ btime 1795339800
 
     #[test]
     fn memory_and_load_are_parsed() {
-        let memory = |total_kib, available_kib| Some(HostMemory { total_kib, available_kib, swap_kib: None });
+        let memory = |available_kib, swap_kib| Some(HostMemory { total_kib: 8_000_000, available_kib, swap_kib });
+        let with_swap = MEMINFO.replace("SwapTotal: 0", "SwapTotal: 8").replace("SwapFree: 0", "SwapFree: 5");
         let cases = [
-            ("MemTotal:  1000 kB\nMemFree: 100 kB\nMemAvailable:   600 kB\n", memory(1000, 600)),
-            ("MemTotal:  1000 kB\nMemFree: 100 kB\nBuffers: 20 kB\nCached: 3 kB\nSwapCached: 7 kB", memory(1000, 123)),
-            (
-                "MemTotal: 9 kB\nSwapTotal: 8 kB\nSwapFree: 5 kB",
-                Some(HostMemory { total_kib: 9, available_kib: 0, swap_kib: Some([3, 8]) }),
-            ),
+            (MEMINFO, memory(6_500_000, None)),
+            (&MEMINFO.replace("MemAvailable", "Other"), memory(6_100_000, None)),
+            (&with_swap, memory(6_500_000, Some([3, 8]))),
             ("MemTotal: x kB", None),
             ("", None),
         ];
         for (text, want) in cases {
-            assert_eq!(HostMemory::parse(text), want, "{text:?}");
+            assert_eq!(HostMemory::read(proc_with("meminfo", text).path()), want, "{text:?}");
         }
         let loads = [
             ("0.52 0.58 0.59 1/97 4711\n", Some(52)),

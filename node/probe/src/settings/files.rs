@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use probe_base::kernel_file;
+use procfs::{FromRead as _, MountEntry};
 use topology::Timestamp;
 use topology::model::fact::{ChangeDetail, Container};
 use topology::model::graph::HostGraph;
@@ -362,10 +362,10 @@ fn has_configuration_ending(path: &str) -> bool {
 
 /// Whether a path of the host is on a file system with a server, or has one below it.
 fn may_hang(proc_root: &Path, path: &Path) -> bool {
-    kernel_file::read(&proc_root.join("1/mounts")).unwrap_or_default().lines().any(|line| {
-        let [_, point, kind, ..] = Vec::from_iter(line.split(' '))[..] else { return false };
-        ["nfs", "cifs", "smb", "ceph", "fuse", "autofs"].iter().any(|remote| kind.starts_with(remote))
-            && (path.starts_with(point) || Path::new(point).starts_with(path))
+    let mounts = Vec::<MountEntry>::from_file(proc_root.join("1/mounts")).unwrap_or_default();
+    mounts.iter().any(|mount| {
+        ["nfs", "cifs", "smb", "ceph", "fuse", "autofs"].iter().any(|remote| mount.fs_vfstype.starts_with(remote))
+            && (path.starts_with(&mount.fs_file) || Path::new(&mount.fs_file).starts_with(path))
     })
 }
 

@@ -5,10 +5,11 @@
 //! this user.
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use procfs::net::TcpNetEntry;
 use rustix::process::geteuid;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -52,21 +53,14 @@ async fn redirect_all(listener: TcpListener, link: String) {
 
 /// Whether a program of this user has opened the connection.
 fn is_own(listener: &TcpListener, client: SocketAddr) -> bool {
-    let (Ok(SocketAddr::V4(server)), SocketAddr::V4(client)) = (listener.local_addr(), client) else { return false };
-    let table = std::fs::read_to_string("/proc/net/tcp").unwrap_or_default();
-    owner(&table, client, server) == Some(geteuid().as_raw())
+    listener
+        .local_addr()
+        .is_ok_and(|server| owner(&procfs::net::tcp().unwrap_or_default(), client, server) == Some(geteuid().as_raw()))
 }
 
-/// The user ID of the program that has connected `from` with `to`, according to `/proc/net/tcp` (proc_net_tcp(5)).
-fn owner(table: &str, from: SocketAddrV4, to: SocketAddrV4) -> Option<u32> {
-    // The kernel writes the address as a number in the byte order of the machine.
-    let written =
-        |address: SocketAddrV4| format!("{:08X}:{:04X}", u32::from_ne_bytes(address.ip().octets()), address.port());
-    let from = written(from);
-    let to = written(to);
-    let rows = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
-    let mut rows = rows.filter(|row| row.get(1..3) == Some(&[&*from, &*to]));
-    rows.next()?.get(7)?.parse().ok()
+/// The user ID of the program that has connected `from` with `to`.
+fn owner(sockets: &[TcpNetEntry], from: SocketAddr, to: SocketAddr) -> Option<u32> {
+    sockets.iter().find(|socket| (socket.local_address, socket.remote_address) == (from, to)).map(|socket| socket.uid)
 }
 
 /// Responds to one request. If this fails, people can still create a new link.
@@ -87,6 +81,8 @@ async fn redirect(mut stream: TcpStream, link: String) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use procfs::FromReadSI as _;
+
     use super::*;
 
     #[tokio::test]
@@ -111,7 +107,9 @@ mod tests {
              0: 0100007F:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1 1 0\n\
              1: 0100007F:1F90 0100007F:A1B2 01 00000000:00000000 00:00000000 00000000     0        0 2 1 0\n\
              2: 0100007F:A1B2 0100007F:1F90 01 00000000:00000000 00:00000000 00000000  1000        0 3 1 0\n";
-        let at = |port| SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
+        let table =
+            &procfs::net::TcpNetEntries::from_read(table.as_bytes(), procfs::current_system_info()).expect("a table").0;
+        let at = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         assert_eq!(owner(table, at(0xa1b2), at(0x1f90)), Some(1000));
         assert_eq!(owner(table, at(0xa1b3), at(0x1f90)), None);
     }

@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use procfs::DiskStat;
+
 use super::IoCounters;
 
 /// Number of layers that are distinguished. Higher devices count as part of the last one.
@@ -55,17 +57,16 @@ pub fn parse_blkio(text: &str) -> impl Iterator<Item = (BlockDevice, IoCounters)
 pub fn parse_diskstats(text: &str) -> impl Iterator<Item = (BlockDevice, IoCounters)> {
     const SECTOR_BYTES: u64 = 512;
     // Partitions follow their disk.
-    let mut disk = "";
+    let mut disk = String::new();
     text.lines().filter_map(move |line| {
-        let fields: Vec<&str> = line.split_ascii_whitespace().take(10).collect();
-        let [major, minor, name, _, _, read, _, _, _, written] = fields[..] else { return None };
-        if is_partition(name, disk) || name.trim_start_matches('z').starts_with("ram") {
+        let stat = DiskStat::from_line(line).ok()?;
+        if is_partition(&stat.name, &disk) || stat.name.trim_start_matches('z').starts_with("ram") {
             return None;
         }
-        disk = name;
-        let bytes = |sectors: &str| Some(sectors.parse::<u64>().ok()?.saturating_mul(SECTOR_BYTES));
-        let counters = IoCounters { input: bytes(read)?, output: bytes(written)? };
-        Some((BlockDevice(major.parse().ok()?, minor.parse().ok()?), counters))
+        disk = stat.name;
+        let [input, output] =
+            [stat.sectors_read, stat.sectors_written].map(|sectors| sectors.saturating_mul(SECTOR_BYTES));
+        Some((BlockDevice(stat.major.try_into().ok()?, stat.minor.try_into().ok()?), IoCounters { input, output }))
     })
 }
 
@@ -147,7 +148,7 @@ mod tests {
     #[test]
     fn the_statistics_of_a_host_have_only_its_whole_disks() {
         let names = ["sda", "sda1", "sdaa", "nvme0n1", "nvme0n1p2", "nvme0n10", "zram0"];
-        let lines = (0..).zip(names).map(|(minor, name)| format!("   8 {minor} {name} 1 0 2 0 1 0 4 0 0\n"));
+        let lines = (0..).zip(names).map(|(minor, name)| format!("   8 {minor} {name} 1 0 2 0 1 0 4 0 0 0 0\n"));
         let text: String = lines.collect();
         let want = [0, 2, 3, 5].map(|minor| (BlockDevice(8, minor), IoCounters { input: 1024, output: 2048 }));
         assert_eq!(Vec::from_iter(parse_diskstats(&text)), want);
