@@ -3,9 +3,6 @@
 //! - `client.rs`: requests to the daemon. `container.rs`: its description of a container.
 //! - `exec.rs`, `attach.rs`: terminals. `terminal.rs`, `frames.rs`: the bytes that they exchange with the daemon.
 //! - `logs.rs`, `log_text.rs`: logs.
-//!
-//! The crate `probe` has its own client, which only reads. The client in this module also changes containers, and exchanges input and
-//! output with programs. Both clients send their requests with [`probe::docker::exchange`].
 
 mod attach;
 mod client;
@@ -18,11 +15,11 @@ mod terminal;
 
 use std::time::Duration;
 
+use bollard::query_parameters::{KillContainerOptions, RemoveContainerOptions};
 use host_controls::{
     ContainerChange, ContainerState, ControlError, ControlFuture, Environment, HostAccess, LogOptions, OutputStream,
     Signal, Terminal, TerminalSize,
 };
-use hyper::Method;
 use probe::SourceId;
 use probe::docker::{Config, ShownVariables};
 use serde_json::Value;
@@ -71,9 +68,12 @@ impl ContainerRuntime for Docker {
                 ContainerChange::Stop | ContainerChange::Restart => self.client.container(&id).await?.stop_timeout(),
                 _ => Duration::ZERO,
             };
-            let request = change_request(&id, change).limit(CHANGE_TIMEOUT.saturating_add(stop_timeout));
-            let response = self.client.send(request).await;
-            response.map(drop).map_err(|error| no_such_container(&id, error))
+            let docker = self.client.bollard();
+            let result = self
+                .client
+                .call(CHANGE_TIMEOUT.saturating_add(stop_timeout), apply(&docker, id.as_str(), change))
+                .await;
+            result.map_err(|error| no_such_container(&id, error))
         })
     }
 
@@ -115,18 +115,22 @@ impl DockerClient {
     }
 }
 
-fn change_request(id: &ContainerId, change: ContainerChange) -> DockerRequest {
-    let action = match change {
-        ContainerChange::Start => "start",
-        ContainerChange::Stop => "stop",
-        ContainerChange::Restart => "restart",
-        ContainerChange::Pause => "pause",
-        ContainerChange::Unpause => "unpause",
-        ContainerChange::Kill(Signal(number)) => &format!("kill?signal={number}"),
+async fn apply(docker: &bollard::Docker, id: &str, change: ContainerChange) -> Result<(), bollard::errors::Error> {
+    match change {
+        ContainerChange::Start => docker.start_container(id, None).await,
+        ContainerChange::Stop => docker.stop_container(id, None).await,
+        ContainerChange::Restart => docker.restart_container(id, None).await,
+        ContainerChange::Pause => docker.pause_container(id).await,
+        ContainerChange::Unpause => docker.unpause_container(id).await,
+        ContainerChange::Kill(Signal(number)) => {
+            docker.kill_container(id, Some(KillContainerOptions { signal: number.to_string() })).await
+        }
         // The container's volumes stay, because they may contain data that people need.
-        ContainerChange::Remove => return DockerRequest::new(Method::DELETE, format!("/containers/{id}?force=1")),
-    };
-    DockerRequest::post(format!("/containers/{id}/{action}"))
+        ContainerChange::Remove => {
+            let options = RemoveContainerOptions { force: true, ..RemoveContainerOptions::default() };
+            docker.remove_container(id, Some(options)).await
+        }
+    }
 }
 
 /// Gives the error a clear text if the daemon does not know the container.

@@ -69,7 +69,7 @@ pub use self::client::without_unknown;
 use self::cpu_budget::DockerCpuBudget;
 use self::endpoint::{DaemonFailure, DockerDaemon, connect};
 pub use self::endpoint::{DockerEndpoint, InvalidDockerHost};
-pub use self::exchange::{ExchangeError, error_message, exchange};
+pub use self::exchange::{ExchangeError, error_message, exchange, limited_exchange};
 use self::publisher::{DockerPublisher, HubClosed};
 use self::registry::ContainerRegistry;
 use self::session::{DaemonSession, now_unix};

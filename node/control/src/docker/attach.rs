@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use bollard::query_parameters::ResizeContainerTTYOptions;
 use host_controls::{ContainerPhase, ControlError, ControlFuture, HostAccess, Terminal, TerminalSession, TerminalSize};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use topology::ContainerId;
 
-use super::client::{DockerClient, DockerRequest};
+use super::client::{DockerClient, DockerRequest, RESPONSE_TIMEOUT};
 use super::terminal::{DETACH_KEYS, connect};
 use crate::sessions::TerminalSessions;
 
@@ -64,8 +65,8 @@ impl TerminalSession for AttachedSession {
             if !self.tty {
                 return Ok(());
             }
-            let path = format!("/containers/{}/resize?h={rows}&w={columns}", self.id);
-            self.client.send(DockerRequest::post(path)).await.map(drop)
+            let size = ResizeContainerTTYOptions { h: rows.into(), w: columns.into() };
+            self.client.call(RESPONSE_TIMEOUT, self.client.bollard().resize_container_tty(self.id.as_str(), size)).await
         })
     }
 

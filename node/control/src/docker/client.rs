@@ -1,16 +1,21 @@
 //! Requests to a Docker daemon. Each request has its own connection.
+//!
+//! bollard makes the requests that change something. Logs and terminals need the raw connection, and an inspection must keep the fields
+//! that bollard does not know. These are a [`DockerRequest`].
 
 use std::time::Duration;
 
+use bollard::errors::Error;
+use bollard::{API_DEFAULT_VERSION, BollardRequest, Docker};
 use bytes::Bytes;
 use host_controls::ControlError;
-use http_body_util::Full;
+use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
 use hyper::header::{CONNECTION, CONTENT_TYPE, UPGRADE};
 use hyper::upgrade::Upgraded;
 use hyper::{Method, Request, Response, StatusCode, Version};
 use hyper_util::rt::TokioIo;
-use probe::docker::{DockerEndpoint, error_message, exchange};
+use probe::docker::{DockerEndpoint, error_message, exchange, limited_exchange};
 use secrets::masked;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -19,10 +24,13 @@ use tokio::time::timeout;
 /// Maximum size of a response that is read at once. The longest ones are descriptions of containers.
 const RESPONSE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
+/// Maximum size of a response that bollard reads. It has at most an ID or a reason.
+const SHORT_RESPONSE_BYTES_MAX: u64 = 64 * 1024;
+
 /// Longest error message that is passed on.
 const MESSAGE_BYTES_MAX: usize = 1024;
 
-/// Time limit of requests that the daemon responds at once.
+/// Time limit of requests that the daemon answers at once.
 pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A client of one daemon.
@@ -66,6 +74,46 @@ impl DockerRequest {
 }
 
 impl DockerClient {
+    /// A client for [`Self::call`].
+    pub(super) fn bollard(&self) -> Docker {
+        let client = self.clone();
+        let transport = move |request| client.clone().send_for_bollard(request);
+        Docker::connect_with_custom_transport(transport, Some("http://docker"), u64::MAX, API_DEFAULT_VERSION)
+            .expect("the address is valid")
+    }
+
+    /// Waits at most `limit` for a call of [`Self::bollard`].
+    pub(super) async fn call<T>(
+        &self,
+        limit: Duration,
+        call: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, ControlError> {
+        timeout(limit, call).await.map_err(|_| self.silent(limit))?.map_err(|error| match error {
+            Error::DockerResponseServerError { status_code, message } => {
+                refusal(StatusCode::from_u16(status_code).unwrap_or_default(), message)
+            }
+            Error::JsonDataError { .. } => self.failed(&"its response is invalid"),
+            error => self.failed(&error),
+        })
+    }
+
+    async fn send_for_bollard(self, request: BollardRequest) -> Result<Response<Incoming>, Error> {
+        let (mut head, body) = request.into_parts();
+        head.uri = head.uri.path_and_query().cloned().map(Into::into).unwrap_or_default();
+        let request =
+            Request::from_parts(head, Full::new(body.collect().await.map_err(std::io::Error::other)?.to_bytes()));
+        let response = limited_exchange(&self.endpoint, self.user, request, SHORT_RESPONSE_BYTES_MAX).await;
+        let response = response.map_err(std::io::Error::other)?;
+        // With 304, the container already has the wanted state.
+        if response.status().is_success() || response.status() == StatusCode::NOT_MODIFIED {
+            return Ok(response);
+        }
+        Err(Error::DockerResponseServerError {
+            status_code: response.status().as_u16(),
+            message: message(response).await,
+        })
+    }
+
     /// Sends a request, and returns its response if the daemon has done what was asked.
     pub(super) async fn send(&self, request: DockerRequest) -> Result<Response<Incoming>, ControlError> {
         // With HTTP/1.0 the response has no chunks. Docker would put each line of a log into its own chunk.
@@ -105,8 +153,7 @@ impl DockerClient {
         prepare(&mut http);
         let response = timeout(limit, exchange(&self.endpoint, self.user, http)).await;
         let response = response.map_err(|_| self.silent(limit))?.map_err(|error| self.failed(&error))?;
-        // With 304, the container already has the wanted state.
-        if response.status().is_success() || matches!(response.status().as_u16(), 101 | 304) {
+        if response.status().is_success() || response.status() == StatusCode::SWITCHING_PROTOCOLS {
             return Ok(response);
         }
         Err(refusal(response.status(), message(response).await))

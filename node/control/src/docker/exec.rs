@@ -8,6 +8,8 @@
 use std::future::pending;
 use std::time::Duration;
 
+use bollard::models::ExecConfig;
+use bollard::query_parameters::ResizeExecOptions;
 use host_controls::{ContainerPhase, ControlError, ControlFuture, Terminal, TerminalSession, TerminalSize};
 use limits::Backoff;
 use probe::docker::DockerEndpoint;
@@ -165,23 +167,24 @@ impl Command {
 
     /// Tells Docker what to run. `mark` identifies the session. Returns Docker's ID of the command.
     async fn create(&self, request: &ExecRequest, mark: &str) -> Result<String, ControlError> {
-        #[derive(Deserialize)]
-        #[serde(rename_all = "PascalCase")]
-        struct Created {
-            id: String,
-        }
         let arguments = if request.command.is_empty() { default_shell() } else { request.command.clone() };
         let variables = Vec::from_iter(request.variables(mark).iter().map(|(name, value)| format!("{name}={value}")));
-        let mut body = json!({
-            "AttachStdin": true, "AttachStdout": true, "AttachStderr": true, "Tty": self.tty, "Cmd": arguments,
-            "DetachKeys": DETACH_KEYS, "Env": variables, "User": request.options.user, "WorkingDir": request.options.workdir,
-        });
-        if self.tty {
+        let config = ExecConfig {
+            attach_stdin: Some(true),
+            attach_stdout: Some(true),
+            attach_stderr: Some(true),
+            tty: Some(self.tty),
             // Docker 23 and newer use the size when the command starts. Older ones ignore it.
-            body["ConsoleSize"] = json!([self.size.rows, self.size.columns]);
-        }
-        let request = DockerRequest::post(format!("/containers/{}/exec", self.container)).body(body);
-        let Created { id } = self.client.json(request).await?;
+            console_size: self.tty.then(|| vec![self.size.rows.into(), self.size.columns.into()]),
+            cmd: Some(arguments),
+            detach_keys: Some(DETACH_KEYS.to_owned()),
+            env: Some(variables),
+            user: request.options.user.clone(),
+            working_dir: request.options.workdir.clone(),
+            privileged: None,
+        };
+        let docker = self.client.bollard();
+        let id = self.client.call(RESPONSE_TIMEOUT, docker.create_exec(self.container.as_str(), config)).await?.id;
         let is_plain = !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_alphanumeric());
         if is_plain { Ok(id) } else { Err(ControlError::Failed("Docker's response has no valid ID".to_owned())) }
     }
@@ -246,8 +249,8 @@ impl Command {
         if !self.tty {
             return Ok(());
         }
-        let path = format!("/exec/{}/resize?h={rows}&w={columns}", self.id);
-        self.client.send(DockerRequest::post(path)).await.map(drop)
+        let size = ResizeExecOptions { h: rows.into(), w: columns.into() };
+        self.client.call(RESPONSE_TIMEOUT, self.client.bollard().resize_exec(&self.id, size)).await
     }
 }
 

@@ -9,7 +9,7 @@ use hyper::body::Incoming;
 use hyper::header::{HOST, HeaderValue};
 use hyper::{Request, Response};
 use serde::Deserialize;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
 use tokio_util::either::Either;
 
@@ -41,6 +41,20 @@ pub async fn exchange(
     request: Request<Full<Bytes>>,
 ) -> Result<Response<Incoming>, ExchangeError> {
     Ok(send(connect(endpoint, user).await?, request).await?)
+}
+
+/// Like [`exchange`], but the connection ends after the daemon has sent `bytes_max` bytes. For callers that read without a limit.
+///
+/// # Errors
+/// [`ExchangeError`]
+pub async fn limited_exchange(
+    endpoint: &DockerEndpoint,
+    user: Option<u32>,
+    request: Request<Full<Bytes>>,
+    bytes_max: u64,
+) -> Result<Response<Incoming>, ExchangeError> {
+    let (reader, writer) = tokio::io::split(connect(endpoint, user).await?);
+    Ok(send(tokio::io::join(reader.take(bytes_max), writer), request).await?)
 }
 
 /// Connects to a daemon. `user` is as for [`exchange`].
