@@ -213,6 +213,18 @@ async fn every_address_of_a_peers_name_is_found() {
     peer.stop().await;
 }
 
+/// A server that does not recurse answers only with the alias if its target is in another zone.
+#[tokio::test]
+async fn an_alias_is_followed_into_another_zone_but_not_in_a_circle() {
+    let bind = BindServer::start("");
+    let peer = DiscoveryPeer::start(seeking(&bind, "far.weave.local"), MeshAddresses::default());
+    assert_eq!(peer.resolved().await, set(&["10.0.0.53:4030"]));
+
+    let peer = DiscoveryPeer::start(seeking(&bind, "circle.weave.local"), MeshAddresses::default());
+    let status = peer.status(|status| matches!(status.names[0].outcome, LookupOutcome::Failed { .. })).await;
+    assert!(format!("{:?}", status.names[0].outcome).contains("too many aliases"), "{status:?}");
+}
+
 #[tokio::test]
 async fn an_answer_that_is_too_large_for_udp_is_complete() {
     let bind = BindServer::start("");

@@ -6,6 +6,7 @@
 
 mod answers;
 mod dns_client;
+mod query;
 mod system_files;
 
 use std::collections::BTreeMap;
@@ -16,7 +17,7 @@ use std::time::{Duration, Instant};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use hickory_client::proto::rr::Name;
-use hickory_resolver::config::{ConnectionConfig, NameServerConfig};
+use hickory_resolver::config::NameServerConfig;
 use tokio::time::timeout;
 
 use answers::Answers;
@@ -193,7 +194,7 @@ async fn gather(
 /// How to ask one DNS server.
 struct Contact {
     server: NameServer,
-    /// One address, or none if `/etc/resolv.conf` names no server. Then the hosts file still works.
+    /// For the system's resolver: one address, or none if `/etc/resolv.conf` names no server. Then the hosts file still works.
     addresses: Vec<NameServerConfig>,
     /// The search domains. Only the system's resolver has any.
     resolv_conf: ResolvConf,
@@ -202,13 +203,6 @@ struct Contact {
 /// The single servers behind `servers`. Those of `/etc/resolv.conf` are asked separately, so that "no such name" from one of them
 /// does not hide the answer of another one.
 fn contacts(servers: &[NameServer]) -> Vec<Contact> {
-    let at = |server, address: SocketAddr, mut connections: Vec<ConnectionConfig>| {
-        for connection in &mut connections {
-            connection.port = address.port();
-        }
-        let addresses = vec![NameServerConfig::new(address.ip(), true, connections)];
-        vec![Contact { server, addresses, resolv_conf: ResolvConf::default() }]
-    };
     let of = |&server: &NameServer| match server {
         NameServer::System => {
             let file = ResolvConf::read();
@@ -218,9 +212,9 @@ fn contacts(servers: &[NameServer]) -> Vec<Contact> {
                 false => file.servers.iter().map(|address| contact(vec![address.clone()])).collect(),
             }
         }
-        NameServer::At(address) => at(server, address, vec![ConnectionConfig::udp(), ConnectionConfig::tcp()]),
-        // On a host without weaveDNS, a TCP connection is usually refused at once, but a UDP query would wait for its timeout.
-        NameServer::Weave(address) => at(server, address, vec![ConnectionConfig::tcp()]),
+        NameServer::At(_) | NameServer::Weave(_) => {
+            vec![Contact { server, addresses: Vec::new(), resolv_conf: ResolvConf::default() }]
+        }
     };
     servers.iter().flat_map(of).collect()
 }

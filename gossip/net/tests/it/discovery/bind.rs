@@ -26,6 +26,8 @@ ns1                 A     127.0.0.1
 db1                 A     10.0.0.9
 db1                 AAAA  2001:db8::9
 alias               CNAME db1
+far                 CNAME ns1.many.local.
+circle              CNAME circle.many.local.
 other               A     10.0.0.20
 other               A     10.0.0.9
 _scope._tcp.other   SRV   0 0 4032 db1
@@ -36,7 +38,8 @@ const MANY_ZONE: &str = "\
 $TTL 30
 @                   SOA   ns1 admin 1 60 60 600 1
 @                   NS    ns1
-ns1                 A     127.0.0.1
+ns1                 A     10.0.0.53
+circle              CNAME circle.weave.local.
 ";
 
 /// Number of addresses of `many.local`. They do not fit into a UDP message.

@@ -1,5 +1,8 @@
 //! Sends queries to a DNS server. Each answer counts as soon as it arrives, because some servers and firewalls never answer
 //! queries for AAAA or SRV records.
+//!
+//! A server that we know by its address is asked with hickory's client. The system's servers are asked through its resolver, which also
+//! applies `/etc/hosts` to each name, and knows special names such as `localhost` (RFC 6761).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -8,13 +11,13 @@ use std::pin::pin;
 use futures::{StreamExt, stream};
 use hickory_client::proto::rr::{Name, RData, Record, RecordType};
 use hickory_resolver::TokioResolver;
-use hickory_resolver::config::{NameServerConfig, ResolveHosts, ResolverConfig};
-use hickory_resolver::lookup::Lookup;
+use hickory_resolver::config::{NameServerConfig, ResolverConfig};
 use hickory_resolver::net::NetError;
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use tokio::time::timeout;
 
 use super::answers::Answers;
+use super::query::{Answer, Server};
 use super::system_files::SERVERS_MAX;
 use super::{LookupError, NameServer};
 
@@ -33,23 +36,27 @@ const TIMEOUTS_PER_QUERY: u32 = 3;
 /// A client of one [`NameServer`].
 pub(super) struct DnsClient {
     server: NameServer,
-    resolver: TokioResolver,
+    backend: Backend,
+}
+
+enum Backend {
+    Client(Server),
+    Resolver(Box<TokioResolver>),
 }
 
 impl DnsClient {
-    pub(super) fn new(server: NameServer, addresses: Vec<NameServerConfig>) -> Result<DnsClient, LookupError> {
-        let config = ResolverConfig::from_parts(None, Vec::new(), addresses);
-        let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
-        let options = builder.options_mut();
-        options.timeout = server.timeout();
-        // Within the timeout, the library sends a query over UDP up to three times. After that, the caller backs off.
-        options.attempts = 0;
-        options.num_concurrent_reqs = SERVERS_MAX;
-        options.cache_size = 0;
-        if server != NameServer::System {
-            options.use_hosts_file = ResolveHosts::Never;
-        }
-        Ok(DnsClient { server, resolver: builder.build().map_err(|error| server.failed(&error))? })
+    /// `system_servers` are from `/etc/resolv.conf`, and count only for [`NameServer::System`].
+    pub(super) fn new(server: NameServer, system_servers: Vec<NameServerConfig>) -> Result<DnsClient, LookupError> {
+        let timeout = server.timeout();
+        let backend = match server {
+            NameServer::At(address) => Backend::Client(Server { address, is_tcp_only: false, timeout }),
+            // On a host without weaveDNS, a TCP connection is usually refused at once, but a UDP query would wait for its timeout.
+            NameServer::Weave(address) => Backend::Client(Server { address, is_tcp_only: true, timeout }),
+            NameServer::System => {
+                Backend::Resolver(Box::new(system_resolver(system_servers).map_err(|error| server.failed(&error))?))
+            }
+        };
+        Ok(DnsClient { server, backend })
     }
 
     /// Adds the addresses of the first of `names` that has any. Gives up if the server is silent.
@@ -72,7 +79,7 @@ impl DnsClient {
     /// See [`primary`](super::primary).
     pub(super) async fn primary(&self, name: &Name) -> Result<SocketAddr, LookupError> {
         let soa = match self.query(name, RecordType::SOA).await {
-            Ok(lookup) => lookup.answers().iter().find_map(primary_in),
+            Ok(lookup) => lookup.records.iter().find_map(primary_in),
             // The answer "no such name" contains the SOA record of the zone that would contain the name.
             Err(error) if error.is_no_records_found() => {
                 error.into_soa().and_then(|soa| primary_in(&soa.into_record_of_rdata()))
@@ -89,9 +96,9 @@ impl DnsClient {
     async fn addresses(&self, name: &Name, port: Option<u16>, answers: &Answers) -> Result<(), LookupError> {
         let add = |kind| async move {
             let lookup = self.query(name, kind).await?;
-            let hosts = hosts(&lookup);
+            let hosts = hosts(&lookup.records);
             let has_hosts = !hosts.is_empty();
-            answers.add(self.server, hosts, port, lookup.valid_until());
+            answers.add(self.server, hosts, port, lookup.valid_until);
             Ok::<bool, NetError>(has_hosts)
         };
         let mut v4 = pin!(add(RecordType::A));
@@ -115,12 +122,12 @@ impl DnsClient {
     /// Adds the addresses of SRV records. Errors do not matter, because most meshes have no such records.
     async fn services(&self, service_name: &Name, answers: &Answers) {
         let Ok(lookup) = self.query(service_name, RecordType::SRV).await else { return };
-        let targets: BTreeSet<(Name, u16)> = lookup.answers().iter().filter_map(target).collect();
+        let targets: BTreeSet<(Name, u16)> = lookup.records.iter().filter_map(target).collect();
         let glue = glue(&lookup);
         let mut missing = Vec::new();
         for (name, port) in targets {
             match glue.get(&name) {
-                Some(hosts) => answers.add(self.server, hosts.iter().copied(), Some(port), lookup.valid_until()),
+                Some(hosts) => answers.add(self.server, hosts.iter().copied(), Some(port), lookup.valid_until),
                 None => missing.push((name, port)),
             }
         }
@@ -129,12 +136,22 @@ impl DnsClient {
         stream::iter(missing).for_each_concurrent(TARGETS_AT_ONCE, add).await;
     }
 
-    async fn query(&self, name: &Name, kind: RecordType) -> Result<Lookup, NetError> {
+    async fn query(&self, name: &Name, kind: RecordType) -> Result<Answer, NetError> {
         let limit = match self.server {
             NameServer::Weave(_) => self.server.timeout(),
             NameServer::System | NameServer::At(_) => self.server.timeout() * TIMEOUTS_PER_QUERY,
         };
-        timeout(limit, self.resolver.lookup(name.clone(), kind)).await.unwrap_or(Err(NetError::Timeout))
+        let query = async {
+            match &self.backend {
+                Backend::Client(server) => server.query(name, kind).await,
+                Backend::Resolver(resolver) => resolver.lookup(name.clone(), kind).await.map(|lookup| Answer {
+                    records: lookup.answers().to_vec(),
+                    additionals: lookup.additionals().to_vec(),
+                    valid_until: lookup.valid_until(),
+                }),
+            }
+        };
+        timeout(limit, query).await.unwrap_or(Err(NetError::Timeout))
     }
 
     fn error(&self, error: &NetError) -> LookupError {
@@ -150,9 +167,21 @@ impl DnsClient {
     }
 }
 
-/// The addresses in an answer.
-pub(super) fn hosts(lookup: &Lookup) -> Vec<IpAddr> {
-    lookup.answers().iter().filter_map(|record| record.data.ip_addr()).collect()
+fn system_resolver(servers: Vec<NameServerConfig>) -> Result<TokioResolver, NetError> {
+    let config = ResolverConfig::from_parts(None, Vec::new(), servers);
+    let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
+    let options = builder.options_mut();
+    options.timeout = NameServer::System.timeout();
+    // Within the timeout, the library sends a query over UDP up to three times. After that, the caller backs off.
+    options.attempts = 0;
+    options.num_concurrent_reqs = SERVERS_MAX;
+    options.cache_size = 0;
+    builder.build()
+}
+
+/// The addresses in some records.
+pub(super) fn hosts(records: &[Record]) -> Vec<IpAddr> {
+    records.iter().filter_map(|record| record.data.ip_addr()).collect()
 }
 
 /// The primary server in a SOA record. `None` for the root zone, which only its operators can change.
@@ -173,9 +202,9 @@ fn target(record: &Record) -> Option<(Name, u16)> {
 }
 
 /// Additional addresses that the server sent with an answer, by name.
-fn glue(lookup: &Lookup) -> BTreeMap<Name, Vec<IpAddr>> {
+fn glue(lookup: &Answer) -> BTreeMap<Name, Vec<IpAddr>> {
     let mut glue: BTreeMap<Name, Vec<IpAddr>> = BTreeMap::new();
-    for record in lookup.additionals() {
+    for record in &lookup.additionals {
         if let Some(ip) = record.data.ip_addr() {
             glue.entry(record.name.to_lowercase()).or_default().push(ip);
         }

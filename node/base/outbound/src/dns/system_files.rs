@@ -59,7 +59,7 @@ pub(super) fn in_hosts_file(name: &Name) -> Vec<IpAddr> {
     [RecordType::A, RecordType::AAAA]
         .into_iter()
         .filter_map(|kind| file.lookup_static_host(&Query::query(name.to_lowercase(), kind)))
-        .flat_map(|lookup| hosts(&lookup))
+        .flat_map(|lookup| hosts(lookup.answers()))
         .collect()
 }
 
