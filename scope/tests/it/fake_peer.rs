@@ -108,7 +108,7 @@ fn map(target: &str, is_open: bool) -> Option<Value> {
         json!({ "nodes": nodes })
     };
     if let Some(wanted) = target.strip_prefix("GET /api/containers?name=") {
-        let named = |id: &str, host: &str, name: &str| json!({ "id": id, "host": host, "name": name, "place": name, "state": "running", "isStale": false });
+        let named = |id: &str, host: &str, name: &str| json!({ "id": id, "host": host, "name": name, "place": name, "subject": name, "state": "running", "isStale": false });
         let web = named("aaaa1111", OWN_HOST, "alpha/web");
         let db = named("bbbb2222", OTHER_HOST, "beta/db");
         return Some(match wanted.trim_end_matches("&groups=1") {

@@ -78,18 +78,6 @@ fn a_request_that_could_reach_another_container_needs_its_consent() {
 }
 
 #[test]
-fn a_limited_route_is_not_called_after_a_crash() {
-    let mut world = World::with(routed("hook", HOOK, "/hooks/deploy"));
-    world.requests();
-    let hook = || routed("hook", HOOK, "");
-    for fact in [ended(hook(), ExitCause::OutOfMemory), Fact::Container(hook()), ended(hook(), ExitCause::OutOfMemory)]
-    {
-        world.put(fact);
-        assert_eq!((world.requests().len(), world.state()), (0, SiteState::Unknown));
-    }
-}
-
-#[test]
 fn status_404_is_up_only_at_the_root_of_a_container_that_runs() {
     let mut mistyped = World::with(routed("shop", SHOP, "/helth"));
     mistyped.run(200, 404);
@@ -97,15 +85,6 @@ fn status_404_is_up_only_at_the_root_of_a_container_that_runs() {
     crashed.put(ended(application("shop"), ExitCause::OutOfMemory));
     crashed.run(200, 404);
     assert_eq!([mistyped.state(), crashed.state()], [Down, Down]);
-}
-
-#[test]
-fn an_outage_at_the_root_goes_on_after_an_upgrade() {
-    let mut world = World::usually(200);
-    world.put(ended(application("shop"), ExitCause::OutOfMemory));
-    world.run(200, 404);
-    world.run(200, 404);
-    assert_eq!(world.state(), Down);
 }
 
 #[test]

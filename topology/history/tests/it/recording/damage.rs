@@ -58,7 +58,7 @@ fn absurd_numbers_in_a_file_cause_no_panic() {
     let tables = [
         ("runs", "start started_at first last"),
         ("sessions", "id since until"),
-        ("snapshots", "position stay base"),
+        ("snapshots", "position session base"),
         ("log", "position first"),
         ("samples", "position base"),
         ("minutes", "position changes levels"),

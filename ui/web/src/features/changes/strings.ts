@@ -1,5 +1,5 @@
 /** The texts of the panel "Changes". */
-import { formatAge, formatBytes, plural, sentence } from "../../core/format";
+import { formatAge, plural, sentence } from "../../core/format";
 import type { Change, Connection } from "./responses";
 import type { Period, Tab } from "./queries";
 
@@ -60,7 +60,6 @@ export const changeStrings = {
     address: "Address",
     process: "Process",
     firstSeen: "First seen",
-    traffic: "Traffic",
   },
 
   changesSummary: (rows: number, period: Period): string =>
