@@ -30,7 +30,7 @@ const FIRST_RETRY_DIVISOR: u32 = 20;
 /// A site that rejects its checks, or has never responded, is asked once in this many intervals.
 pub(crate) const RARE_INTERVALS: u32 = 10;
 
-/// Another status is the usual one after at most this many checks.
+/// Cap of the majority counter, so that a new status can win.
 const LEAD_MAX: u32 = 120;
 
 /// Maximum number of periods of a site. The time before the oldest one is unknown.
@@ -54,8 +54,8 @@ pub(crate) struct Monitor {
     /// The address in the status of its Ingress, when its routes were last known.
     #[serde(default)]
     pub(crate) ingress_address: Option<String>,
-    /// The status of most successful checks, and its lead over all others (the majority vote of Boyer and Moore).
-    usual_status: Option<(u16, u32)>,
+    /// The status of most successful checks.
+    usual_status: Option<StatusVote>,
     /// The time of the last successful check.
     worked_at: Option<Timestamp>,
     /// Whether it is pending only because the peer did not run. One failed check then continues its outage.
@@ -92,6 +92,20 @@ pub(crate) struct Monitor {
     /// `None` while it is not checked.
     #[serde(skip)]
     schedule: Option<Schedule>,
+}
+
+/// The most frequent status, and its lead over all others (the majority vote of Boyer and Moore).
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct StatusVote(u16, u32);
+
+impl StatusVote {
+    fn with(vote: Option<Self>, status: u16) -> Self {
+        match vote {
+            Some(Self(leader, lead)) if leader == status => Self(leader, LEAD_MAX.min(lead + 1)),
+            Some(Self(leader, lead @ 1..)) => Self(leader, lead - 1),
+            _ => Self(status, 0),
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -143,7 +157,7 @@ impl Monitor {
         }
     }
 
-    /// Forgets the verdict from before a restart. A site that was down can have been repaired since, so the next check decides.
+    /// Forgets the state from before a restart. A site that was down can have been repaired since, so the next check decides.
     pub(crate) fn restart(&mut self, now: Timestamp) {
         match self.site.state {
             SiteState::Down => {
@@ -180,7 +194,11 @@ impl Monitor {
         let periods = &mut self.history.periods;
         for (start, end) in gap_starts.zip(gap_ends) {
             let newest = theirs.iter().rev().take(PERIODS_MAX);
-            let cut = newest.map(|it| CheckedPeriod { from: it.from.max(start), until: it.until.min(end), ..*it });
+            let cut = newest.map(|period| CheckedPeriod {
+                from: period.from.max(start),
+                until: period.until.min(end),
+                ..*period
+            });
             periods.extend(cut.filter(|period| period.from < period.until));
         }
         periods.sort_by_key(|period| period.from);
@@ -235,7 +253,7 @@ impl Monitor {
         self.routes.clear();
     }
 
-    /// Whether its last verdict is an outage, also from before a restart.
+    /// Whether its last state is an outage, also from before a restart.
     pub(crate) fn is_down(&self) -> bool {
         self.site.state == SiteState::Down || self.was_down
     }
@@ -284,9 +302,7 @@ impl Monitor {
     /// Whether the next check can count against this host. The few retries that confirm an outage are worth it.
     pub(crate) fn may_be_rejected(&self) -> bool {
         let is_first = !self.site.has_worked && self.site.failure.is_none();
-        self.given.is_none()
-            && self.site.state != SiteState::Pending
-            && (is_first || self.history.status.is_some_and(is_rejection))
+        self.given.is_none() && self.site.state != SiteState::Pending && (is_first || self.was_rejected())
     }
 
     /// Begins a check. `place` is the URL of a found site without its scheme.
@@ -322,8 +338,7 @@ impl Monitor {
         let Some(mut schedule) = self.schedule else { return };
         let Some(now) = schedule.began.take() else { return };
         // The machine can have slept, or the limit of rejections can have delayed the check.
-        let intervals = if self.history.status.is_some_and(is_rejection) { RARE_INTERVALS } else { 1 };
-        let gap_max = 3 * intervals * timing.check_interval;
+        let gap_max = 3 * self.intervals_per_check() * timing.check_interval;
         schedule.continues_period &= schedule.last.is_some_and(|at| at.seconds_until(now.at) <= gap_max.as_secs());
         schedule.last = Some(now.at);
         let grace = self.grace(schedule.failures.map_or(now.at, |(first, _)| first.at), now.at, timing);
@@ -369,10 +384,11 @@ impl Monitor {
     }
 
     fn accepts(&self, status: u16, grace: Duration) -> bool {
-        match (status, self.usual_status.map(|(usual, _)| usual)) {
+        match (status, self.usual_status.map(|StatusVote(usual, _)| usual)) {
             _ if let Some(expected) = self.given.as_ref().and_then(|given| given.options().status) => {
                 status == expected
             }
+            // A login or a rate limit shows that the site works.
             (..=399 | 401 | 429, _) | (403, None | Some(401 | 429)) => true,
             (500.., _) => false,
             // This is the proxy, which has dropped the route.
@@ -397,9 +413,7 @@ impl Monitor {
         match outcome.route {
             None => self.address = outcome.address.or(self.address),
             Some(route) if self.given.is_none() && (has_succeeded || !self.site.has_worked) => {
-                self.site.url = route.url(&outcome.key);
-                let is_proxy = self.site.workload.as_ref().is_none_or(|workload| workload.name != route.server.name);
-                self.site.proxy = is_proxy.then(|| route.server.clone());
+                self.describe_by(&route, &outcome.key);
                 // A wrong route gives these responses too.
                 let may_be_wrong = outcome.status == Some(404) || outcome.is_redirect_to_https;
                 self.route = Some(route).filter(|_| has_succeeded && !may_be_wrong);
@@ -408,27 +422,29 @@ impl Monitor {
         }
         if has_succeeded {
             self.site.has_worked = true;
-            self.usual_status = outcome.status.map(|status| match self.usual_status {
-                Some((usual, lead)) if usual == status => (usual, LEAD_MAX.min(lead + 1)),
-                Some((usual, lead @ 1..)) => (usual, lead - 1),
-                _ => (status, 0),
-            });
+            self.usual_status = outcome.status.map(|status| StatusVote::with(self.usual_status, status));
             self.backends.retain(|_, called_at| Some(*called_at) >= self.worked_at);
             self.worked_at = Some(now);
         }
     }
 
+    /// Takes the URL and the proxy of a found site from the route of its last check.
+    fn describe_by(&mut self, route: &Route, place: &str) {
+        self.site.url = route.url(place);
+        let is_proxy = self.site.workload.as_ref().is_none_or(|workload| workload.name != route.server.name);
+        self.site.proxy = is_proxy.then(|| route.server.clone());
+    }
+
     /// Returns the time of the next check.
     fn succeed(&mut self, schedule: &mut Schedule, now: Moment, timing: &Timing) -> Duration {
-        let is_rejected = self.history.status.is_some_and(is_rejection);
         schedule.successes += 1;
-        if self.site.state == SiteState::Down && schedule.successes < SUCCESSES_MIN && !is_rejected {
+        if self.site.state == SiteState::Down && schedule.successes < SUCCESSES_MIN && !self.was_rejected() {
             return now.uptime + timing.burst;
         }
         schedule.failures = None;
         self.site.failure = None;
         self.set_state(SiteState::Up, now.at);
-        self.next_turn(now, if is_rejected { RARE_INTERVALS } else { 1 }, timing)
+        self.next_turn(now, self.intervals_per_check(), timing)
     }
 
     /// Returns the time until the next check.
@@ -445,30 +461,47 @@ impl Monitor {
         *count += 1;
         self.site.failure = Some(failure);
         let backoff = (timing.check_interval / FIRST_RETRY_DIVISOR).saturating_mul(2_u32.saturating_pow(*count - 1));
-        let rarely = RARE_INTERVALS * timing.check_interval;
-        let is_known_route = match self.given {
-            _ if self.site.has_worked => true,
-            Some(_) => self.first_failures == FirstFailures::Count,
-            None => matches!(failure, CheckFailure::Status(_)),
-        };
-        if !is_known_route && !self.site.is_failing() {
-            return backoff.clamp(timing.check_interval, rarely);
-        }
         if !self.site.is_failing() {
-            self.set_state(SiteState::Pending, self.started_at.filter(|_| !grace.is_zero()).unwrap_or(now.at));
+            if !self.can_begin_outage(failure) {
+                return backoff.clamp(timing.check_interval, RARE_INTERVALS * timing.check_interval);
+            }
+            let since = self.started_at.filter(|_| !grace.is_zero()).unwrap_or(now.at);
+            self.set_state(SiteState::Pending, since);
         }
         let has_lasted = *count >= FAILURES_MIN && now.uptime - first.uptime >= timing.requests_hold && grace.is_zero();
         if has_lasted || std::mem::take(&mut self.was_down) {
             self.site.state = SiteState::Down;
         }
-        let is_rejected = self.history.status.is_some_and(is_rejection);
+        self.retry_delay(backoff, grace, timing)
+    }
+
+    /// A failure of a site that has never worked can also mean that this host does not know the way to it.
+    fn can_begin_outage(&self, failure: CheckFailure) -> bool {
+        match self.given {
+            _ if self.site.has_worked => true,
+            Some(_) => self.first_failures == FirstFailures::Count,
+            None => matches!(failure, CheckFailure::Status(_)),
+        }
+    }
+
+    /// The time until the next check of a site that is pending or down.
+    fn retry_delay(&self, backoff: Duration, grace: Duration, timing: &Timing) -> Duration {
         match self.site.state {
-            // Retries during a start would look like harmed clients of the workload.
+            // Retries during a start would look like affected clients of the workload.
             SiteState::Pending if !grace.is_zero() => grace.min(timing.check_interval),
-            SiteState::Pending if !is_rejected => backoff.min(timing.check_interval / 2),
-            SiteState::Down if is_rejected => rarely * 2 / 3,
+            SiteState::Pending if !self.was_rejected() => backoff.min(timing.check_interval / 2),
+            SiteState::Down if self.was_rejected() => RARE_INTERVALS * timing.check_interval * 2 / 3,
             _ => timing.check_interval / 2,
         }
+    }
+
+    /// Whether the last status can count against this host, see [`is_rejection`].
+    fn was_rejected(&self) -> bool {
+        self.history.status.is_some_and(is_rejection)
+    }
+
+    fn intervals_per_check(&self) -> u32 {
+        if self.was_rejected() { RARE_INTERVALS } else { 1 }
     }
 
     /// The first regular time after a short pause, for one check in this many intervals. It depends only on the URL, so the checks are

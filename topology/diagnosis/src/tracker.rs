@@ -9,6 +9,7 @@
 //!
 //! A critical outage that is missing only because nobody could report it stays open. The module `witnesses` decides that.
 
+mod descriptions;
 mod witnesses;
 
 use std::collections::BTreeMap;
@@ -18,6 +19,10 @@ use std::time::Duration;
 use topology::model::kind::Tag;
 use topology::{Cluster, Timestamp, Timing};
 
+use self::descriptions::{
+    common_effect, has_other_cause, has_other_lost_hosts, has_own_impact, is_better_description, is_correction,
+    is_guess, is_new_fault_of, names_better_cause,
+};
 use crate::problem::{Basis, LIST_MAX, PROBLEMS_MAX, Problem, Severity, id_of, reference};
 use crate::wording::cut;
 use crate::{Moment, Silence, SilenceKind, Silences};
@@ -222,16 +227,9 @@ impl Tracker {
             Some((id, seconds)) => (id.to_owned(), Some(seconds.parse::<u64>().ok()?)),
             None => (reference.to_owned(), None),
         };
-        let is_then = |outage: &&Outage| {
-            let period = (outage.best.since.min(outage.first_since).0 / 1000).saturating_sub(REFERENCE_SLACK_S)
-                ..=outage.seen_at.0 / 1000;
-            seconds.is_none_or(|seconds| period.contains(&seconds))
-        };
-        let has_id = |outage: &&Outage| {
-            outage.best.id == id
-                || outage.best.explains.iter().chain(&outage.best.suspects).any(|name| id_of(name) == id)
-        };
-        let candidates = self.outages.iter().enumerate().rev().filter(|(_, outage)| is_then(outage) && has_id(outage));
+        let all = self.outages.iter().enumerate().rev();
+        let candidates = all
+            .filter(|(_, outage)| outage.involves(&id) && seconds.is_none_or(|seconds| outage.has_lasted_at(seconds)));
         let (position, _) = candidates.min_by_key(|(_, outage)| {
             seconds.map(|seconds| (outage.best.id != id, seconds.abs_diff(outage.best.since.0 / 1000)))
         })?;
@@ -275,12 +273,7 @@ impl Tracker {
 
     /// Takes a problem whose subject has no outage.
     fn take_new(&mut self, problem: &Problem, now: Moment) {
-        let hosts = || {
-            self.outages.iter().filter(|outage| outage.phase != Phase::Ended).map(|outage| outage.best.hosts().next())
-        };
-        let of_same_host = hosts().filter(|host| *host == problem.hosts().next()).count();
-        let is_full =
-            hosts().count() >= OPEN_MAX || (hosts().count() >= PROBLEMS_MAX && of_same_host >= CROWDED_HOST_MAX);
+        let is_full = self.is_full_for(problem);
         let mut open = self.outages.iter_mut().filter(|outage| outage.phase != Phase::Ended);
         let is_taken =
             open.any(|outage| outage.take_as_new_diagnosis(problem, now) || outage.take_as_remains(problem, now));
@@ -289,18 +282,20 @@ impl Tracker {
         }
     }
 
+    /// Beyond [`PROBLEMS_MAX`], only hosts with few outages get further ones.
+    fn is_full_for(&self, problem: &Problem) -> bool {
+        let open = self.outages.iter().filter(|outage| outage.phase != Phase::Ended);
+        let of_same_host = open.clone().filter(|outage| outage.best.hosts().next() == problem.hosts().next()).count();
+        let total = open.count();
+        total >= OPEN_MAX || (total >= PROBLEMS_MAX && of_same_host >= CROWDED_HOST_MAX)
+    }
+
     /// An outage that has turned out to be the effect of another one becomes part of that. With a settled cause of its
     /// own, it only stays open while the other one hides it.
     fn merge_effects(&mut self, now: Moment) {
-        let is_effect_of = |effect: &Outage, cause: &Outage| {
-            let has_just_gone = effect.open_at == now.uptime;
-            let explains =
-                |cause: &Problem| cause.explains(&effect.best) && (has_just_gone || cause.since <= effect.seen_at);
-            effect.phase != Phase::Ended && effect.current.is_none() && cause.current.as_ref().is_some_and(explains)
-        };
         let mut position = 0;
         while let Some(effect) = self.outages.get(position) {
-            let Some(cause) = self.outages.iter().position(|cause| is_effect_of(effect, cause)) else {
+            let Some(cause) = self.outages.iter().position(|cause| effect.is_effect_of(cause, now)) else {
                 position += 1;
                 continue;
             };
@@ -339,9 +334,6 @@ impl Outage {
     }
 
     fn restored(mut problem: Problem, now: Timestamp) -> Self {
-        if problem.reference.is_empty() {
-            problem.reference = reference(&problem.id, problem.since);
-        }
         let until = problem.until.take();
         let end_note = problem.end_note.take();
         let outage = Self::new(&problem, Moment { uptime: Duration::ZERO, at: until.unwrap_or(now) });
@@ -389,6 +381,27 @@ impl Outage {
         self.has_cause = false;
     }
 
+    /// Whether it is missing in this round because the diagnosis now explains it by `cause`.
+    fn is_effect_of(&self, cause: &Outage, now: Moment) -> bool {
+        let Some(cause) = &cause.current else { return false };
+        let has_just_gone = self.open_at == now.uptime;
+        self.phase != Phase::Ended
+            && self.current.is_none()
+            && cause.explains(&self.best)
+            && (has_just_gone || cause.since <= self.seen_at)
+    }
+
+    /// Whether its subject, one of its effects or one of its suspects has this ID.
+    fn involves(&self, id: &str) -> bool {
+        self.best.id == id || self.best.explains.iter().chain(&self.best.suspects).any(|name| id_of(name) == id)
+    }
+
+    /// `seconds` is the time in a reference. Another peer can have seen an earlier beginning.
+    fn has_lasted_at(&self, seconds: u64) -> bool {
+        let began = self.best.since.min(self.first_since).0 / 1000;
+        (began.saturating_sub(REFERENCE_SLACK_S)..=self.seen_at.0 / 1000).contains(&seconds)
+    }
+
     fn lasts(&self) -> bool {
         self.current.is_some() || self.is_hidden
     }
@@ -409,65 +422,65 @@ impl Outage {
         Problem { until: Some(self.seen_at()), end_note, quiet_since: None, silence: None, ..self.best.clone() }
     }
 
+    /// Continues the outage with the description of this round.
     fn continue_as(&mut self, problem: &Problem, now: Moment) {
-        // The cause disappears first when a problem fades, and a repair can change the limit that it names.
-        let rank = |problem: &Problem| {
-            (problem.severity, problem.basis, !problem.is_fault(), std::cmp::Reverse(problem.evidence.len()))
-        };
-        let has_same_rank = rank(problem) == rank(&self.best);
-        let is_better = problem.id != self.best.id
-            || rank(problem) < rank(&self.best)
-            || (has_same_rank && problem.kind != self.best.kind);
-        // People stop and restart what is broken.
-        let is_repair = problem.kind.is(Tag::Requested)
-            && (problem.id == self.best.id || self.best.basis <= Basis::Change)
-            && problem.kind != self.best.kind
-            && problem.severity >= self.best.severity
-            && now.uptime - self.began_at >= SPLIT_AFTER;
-        let is_other_cause = (&problem.id, problem.kind) != (&self.best.id, self.best.kind);
-        // The hosts of a loss are no matter of opinion.
-        let has_other_hosts =
-            problem.is_of_lost_hosts() && self.best.is_of_lost_hosts() && problem.parties != self.best.parties;
-        let has_more_hosts = has_other_hosts && problem.parties.iter().any(|host| !self.best.parties.contains(host));
-        let is_better = is_better || has_other_hosts;
-        let is_settled = self.is_settled(problem, now) && !has_other_hosts;
-        if is_settled && is_other_cause {
+        let is_settled = self.is_settled(problem, now) && !has_other_lost_hosts(&self.best, problem);
+        if is_settled && has_other_cause(&self.best, problem) {
             self.remember_effects(problem);
-        } else if is_better && !is_repair && !is_settled {
-            let old = std::mem::replace(&mut self.best, problem.clone());
-            let has_held = now.since(std::mem::replace(&mut self.explained_at, now.uptime)) >= SPLIT_AFTER;
-            self.was_settled = false;
-            let is_surer =
-                (problem.severity, problem.basis, is_guess(problem)) < (old.severity, old.basis, is_guess(&old));
-            if is_surer || has_more_hosts || (problem.explains(&old) && problem.is_fault()) {
-                self.former_best = None;
-            } else if (has_other_hosts || (has_held && is_other_cause)) && self.former_best.is_none() {
-                self.former_best = Some(old.clone());
-            }
-            // A peer that has not seen a warning from long before could not find its reference.
-            if problem.severity == old.severity || old.since.seconds_until(problem.since) < REFERENCE_SLACK_S / 2 {
-                self.best.reference.clone_from(&old.reference);
-            }
-            self.remember(&old);
+        } else if !is_settled && is_better_description(&self.best, problem) && !self.is_attempt_to_repair(problem, now)
+        {
+            self.replace_best(problem, now);
         } else {
             self.remember(problem);
         }
-        self.former_best.take_if(|_| now.since(self.explained_at) >= HELD_AFTER);
+        if now.since(self.explained_at) >= HELD_AFTER {
+            self.former_best = None;
+        }
         if problem.is_fault() {
             self.fault_seen_at = Some(now.uptime);
         }
-        // The errors of the last seconds outlast the repair of a fault. They must not look like a new cause.
-        let was_fault = self.best.is_fault() && self.fault_seen_at.is_some_and(|at| now.uptime - at < REMAINS_MAX);
-        let is_recovering = was_fault && !problem.is_fault() && problem.severity == Severity::Critical;
-        self.current = Some(match is_recovering {
-            true => self.recovering(&problem.subject, problem),
-            false => {
-                Problem { reference: self.best.reference.clone(), notified: self.best.notified, ..problem.clone() }
-            }
+        self.current = Some(if self.is_recovering_from_fault(problem, now) {
+            self.recovering(&problem.subject, problem)
+        } else {
+            Problem { reference: self.best.reference.clone(), notified: self.best.notified, ..problem.clone() }
         });
         self.has_cause = true;
         self.cause_seen_at = now.at;
         self.seen_at = now.at;
+    }
+
+    /// People stop and restart what is broken. That is not the cause of an outage that has begun earlier.
+    fn is_attempt_to_repair(&self, problem: &Problem, now: Moment) -> bool {
+        problem.kind.is(Tag::Requested)
+            && (problem.id == self.best.id || self.best.basis <= Basis::Change)
+            && problem.kind != self.best.kind
+            && problem.severity >= self.best.severity
+            && now.uptime - self.began_at >= SPLIT_AFTER
+    }
+
+    /// The errors of the last seconds outlast the repair of a fault. They must not look like a new cause.
+    fn is_recovering_from_fault(&self, problem: &Problem, now: Moment) -> bool {
+        let had_fault_lately =
+            self.best.is_fault() && self.fault_seen_at.is_some_and(|at| now.uptime - at < REMAINS_MAX);
+        had_fault_lately && !problem.is_fault() && problem.severity == Severity::Critical
+    }
+
+    /// Makes `problem` the best description. The old one returns at the end if the new one only describes how the outage fades.
+    fn replace_best(&mut self, problem: &Problem, now: Moment) {
+        let old = std::mem::replace(&mut self.best, problem.clone());
+        let has_held = now.since(self.explained_at) >= SPLIT_AFTER;
+        self.explained_at = now.uptime;
+        self.was_settled = false;
+        if is_correction(&old, problem) {
+            self.former_best = None;
+        } else if has_other_lost_hosts(&old, problem) || (has_held && has_other_cause(&old, problem)) {
+            self.former_best.get_or_insert_with(|| old.clone());
+        }
+        // A peer that has not seen a warning from long before could not find its reference.
+        if problem.severity == old.severity || old.since.seconds_until(problem.since) < REFERENCE_SLACK_S / 2 {
+            self.best.reference.clone_from(&old.reference);
+        }
+        self.remember(&old);
     }
 
     /// Keeps the beginning, the logs and the effects of another description. An old warning does not make an outage older.
@@ -507,28 +520,10 @@ impl Outage {
 
     /// Continues a missing outage with another subject, if the problem describes the same impact at least as well.
     fn take_as_new_diagnosis(&mut self, problem: &Problem, now: Moment) -> bool {
-        let old = &self.best;
-        let is_as_sure = problem.basis <= old.basis && (is_guess(old) || !is_guess(problem));
-        let was_effect = old.explains.contains(&problem.subject);
-        // The impact of the old subject has ended, a change has lost its link to the impact, or the connections of a network recover one by one.
-        let looks_repaired = has_own_impact(old)
-            || old.basis == Basis::Change
-            || (old.kind.is(Tag::LostPackets) && (problem.kind.is(Tag::LostPackets) || is_guess(problem)));
-        // No guess replaces a fault that says what is wrong.
-        let beats_old_fault = !is_guess(problem) || old.basis != Basis::Fault || old.kind.is(Tag::Vague);
-        let is_rival = old.suspects.contains(&problem.subject) || self.common_effect(problem).is_some();
-        let is_better = match (problem.explains(old), was_effect) {
-            (true, _) => beats_old_fault && (!was_effect || problem.basis <= old.basis),
-            (false, true) => is_as_sure && is_guess(old) && !looks_repaired,
-            (false, false) => is_rival && (is_as_sure || (is_guess(old) && !is_guess(problem))),
-        };
-        // A change during the recovery cannot have begun the outage.
-        let needs_old_cause = was_effect || problem.basis == Basis::Change;
-        let began_in_time = problem.since <= if needs_old_cause { self.cause_seen_at } else { self.seen_at };
         let applies = self.current.is_none()
-            && problem.severity <= old.severity
-            && is_better
-            && began_in_time
+            && problem.severity <= self.best.severity
+            && names_better_cause(&self.best, problem)
+            && self.has_begun_in_time(problem)
             && !self.is_settled(problem, now);
         if applies {
             self.continue_as(problem, now);
@@ -536,28 +531,22 @@ impl Outage {
         applies
     }
 
+    /// Whether a problem is old enough to be the cause. A change or an effect from the time of the recovery is not.
+    fn has_begun_in_time(&self, problem: &Problem) -> bool {
+        let needs_old_cause = self.best.explains.contains(&problem.subject) || problem.basis == Basis::Change;
+        let latest = if needs_old_cause { self.cause_seen_at } else { self.seen_at };
+        problem.since <= latest
+    }
+
     /// Hides a former effect for a while, or a new guess about its cause. If it is as severe as the outage, it stands for the outage.
     fn take_as_remains(&mut self, problem: &Problem, now: Moment) -> bool {
-        let is_former_effect = self.best.explains(problem) || self.best.id == problem.id;
-        // After lost packets, the late responses of any connection look like an impact on its server.
-        let is_new_impact = has_own_impact(problem) && !self.best.kind.is(Tag::LostPackets);
-        // After the clients have given up, the edges from an effect to its cause expire. That makes it no outage of its own.
-        let is_quiet =
-            problem.quiet_since.is_some() && self.current.as_ref().is_none_or(|it| it.severity <= problem.severity);
-        let may_be_about_remains =
-            (!self.has_cause || is_quiet) && problem.severity >= self.best.severity && !is_new_impact;
-        let guessed_for = || self.common_effect(problem).filter(|_| may_be_about_remains);
-        let Some(effect) = is_former_effect.then_some(&problem.subject).or_else(guessed_for).cloned() else {
-            return false;
-        };
-        let is_own_fault = problem.basis == Basis::Fault && !(is_former_effect && is_quiet);
-        let is_new_cause = is_own_fault && (self.has_cause || !is_former_effect && self.is_settled(problem, now));
-        if problem.since > self.cause_seen_at || is_new_cause {
+        let Some(effect) = self.remaining_effect(problem).cloned() else { return false };
+        if problem.since > self.cause_seen_at || self.is_new_cause(problem, now) {
             return false;
         }
         let age = now.uptime - *self.remains.entry(problem.subject.clone()).or_insert(now.uptime);
         if self.has_cause || problem.severity != self.best.severity {
-            return age < SPLIT_AFTER || (self.has_cause && is_quiet);
+            return age < SPLIT_AFTER || (self.has_cause && self.is_quiet_effect(problem));
         }
         // An effect that no client has tried since is no outage of its own.
         let remains = age < REMAINS_MAX || problem.quiet_since.is_some_and(|at| at <= self.cause_seen_at);
@@ -568,9 +557,33 @@ impl Outage {
         remains
     }
 
-    /// A name whose symptoms belong to this outage, and now to another problem.
-    fn common_effect<'p>(&self, problem: &'p Problem) -> Option<&'p String> {
-        problem.explains.iter().find(|name| self.best.explains.contains(name) || **name == self.best.subject)
+    /// The effect of this outage that a problem describes, or whose cause it guesses.
+    fn remaining_effect<'p>(&self, problem: &'p Problem) -> Option<&'p String> {
+        if self.is_former_effect(problem) {
+            return Some(&problem.subject);
+        }
+        // After lost packets, the late responses of any connection look like an impact on its server.
+        let is_new_impact = has_own_impact(problem) && !self.best.kind.is(Tag::LostPackets);
+        let may_be_about_remains =
+            (!self.has_cause || self.is_quiet_effect(problem)) && problem.severity >= self.best.severity;
+        common_effect(&self.best, problem).filter(|_| may_be_about_remains && !is_new_impact)
+    }
+
+    fn is_former_effect(&self, problem: &Problem) -> bool {
+        self.best.explains(problem) || self.best.id == problem.id
+    }
+
+    /// After the clients have given up, the edges from an effect to its cause expire. That makes it no outage of its own.
+    fn is_quiet_effect(&self, problem: &Problem) -> bool {
+        problem.quiet_since.is_some()
+            && self.current.as_ref().is_none_or(|current| current.severity <= problem.severity)
+    }
+
+    /// Whether a problem has a fault of its own, which this outage does not explain.
+    fn is_new_cause(&self, problem: &Problem, now: Moment) -> bool {
+        let is_former_effect = self.is_former_effect(problem);
+        let is_own_fault = problem.basis == Basis::Fault && !(is_former_effect && self.is_quiet_effect(problem));
+        is_own_fault && (self.has_cause || (!is_former_effect && self.is_settled(problem, now)))
     }
 
     /// Its description while only an effect is left, which the diagnosis describes as `problem`.
@@ -603,20 +616,4 @@ impl Outage {
             self.phase = Phase::Firing;
         }
     }
-}
-
-fn is_guess(problem: &Problem) -> bool {
-    !problem.suspects.is_empty()
-}
-
-/// Whether `new` names the cause that `old` has lacked, or a fault that has taken the place of an equally certain one.
-fn is_new_fault_of(old: &Problem, new: &Problem) -> bool {
-    let is_other_fault = new.id == old.id && new.kind != old.kind && new.is_fault() && !new.kind.is(Tag::Requested);
-    let lacks_cause = !old.is_fault() && old.basis != Basis::Change;
-    is_other_fault && (lacks_cause || (old.is_fault() && old.kind.weight() == new.kind.weight()))
-}
-
-/// Whether scope sees an impact on the subject itself, and not only in its clients.
-fn has_own_impact(problem: &Problem) -> bool {
-    problem.steps.first().is_some_and(|step| !step.impact.is_empty())
 }
