@@ -1,5 +1,4 @@
-//! Tests the edges of connections on one host. The tests in `matrix` check most of these edges again, with each combination
-//! of sources.
+//! Tests what the page shows about the edges on one host. The tests in `matrix` check which kinds of connections become edges.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -60,29 +59,6 @@ fn a_container_started_after_launch_gets_its_edges() {
 }
 
 #[test]
-fn containers_in_one_network_namespace_are_distinguished_on_loopback() {
-    let lab = lab!();
-    let host = lab.host("alpha");
-    let docker = Dockerd::start(&host);
-    docker.run_server("server", &[], 80);
-    docker.run_client("client", &["--network", "container:server"], "127.0.0.1", 80);
-    let peer = Peer::launch(&host, &[]);
-    expect_edge(&peer, "client", "server");
-}
-
-#[test]
-fn a_connection_over_the_default_bridge_is_an_edge() {
-    let lab = lab!();
-    let host = lab.host("alpha");
-    let docker = Dockerd::start(&host);
-    docker.run_server("server", &[], 80);
-    let address = docker.address("server", "bridge", "IPAddress");
-    docker.run_client("client", &[], &address, 80);
-    let peer = Peer::launch(&host, &[]);
-    expect_edge(&peer, "client", "server");
-}
-
-#[test]
 fn connections_over_unix_sockets_are_edges_if_they_leave_their_container() {
     let lab = lab!();
     let host = lab.host("alpha");
@@ -101,44 +77,6 @@ fn connections_over_unix_sockets_are_edges_if_they_leave_their_container() {
     let id = |name| view.nodes.iter().find(|(_, node)| parent(node, "containers") == Some(name)).expect("a process").0;
     let edge = peer.api().edge("processes", id("app"), id("db")).expect("an edge");
     assert_eq!((&edge["relations"][0]["socket"], edge["relations"][0].get("address")), (&"/here/db".into(), None));
-}
-
-#[test]
-fn a_connection_over_ipv6_is_an_edge() {
-    let lab = lab!();
-    let host = lab.host("alpha");
-    let docker = Dockerd::start(&host);
-    docker.docker(&["network", "create", "--ipv6", "--subnet", "fd00:6::/64", "six"]);
-    docker.run_server("server", &["--network", "six"], 80);
-    let address = docker.address("server", "six", "GlobalIPv6Address");
-    docker.run_client("client", &["--network", "six"], &address, 80);
-    let peer = Peer::launch(&host, &[]);
-    expect_edge(&peer, "client", "server");
-}
-
-#[test]
-fn a_connection_between_processes_of_the_host_is_an_edge() {
-    let lab = lab!();
-    let host = lab.host("alpha");
-    let _server = Process::applet(&host, &["nc", "-ll", "-p", "7000", "-e", "cat"]);
-    sockets::wait(host.namespaces(), INIT, Awaited::Listener(7000));
-    let _client = connect_process(&host, "127.0.0.1", 7000);
-    let peer = Peer::launch(&host, &["--no-docker"]);
-    peer.api().wait_view(CONNECTED, |view| {
-        let edges = edges_of_others(view);
-        ensure(edges == [("nc", "cat")].into(), || format!("edges {edges:?}"))
-    });
-}
-
-#[test]
-fn a_container_on_the_hosts_network_is_shown_by_its_own_name() {
-    let lab = lab!();
-    let host = lab.host("alpha");
-    let docker = Dockerd::start(&host);
-    docker.run_server("server", &["--network", "host"], 7001);
-    docker.run_client("client", &[], &host.address().to_string(), 7001);
-    let peer = Peer::launch(&host, &[]);
-    expect_edge(&peer, "client", "server");
 }
 
 #[test]

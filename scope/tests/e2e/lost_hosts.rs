@@ -149,7 +149,7 @@ fn a_service_keeps_a_lost_host_over_its_restart_until_an_invitation_removes_it()
 }
 
 #[test]
-fn a_peer_in_a_container_ends_if_its_core_hangs() {
+fn a_peer_in_a_container_ends_if_its_privileged_process_hangs() {
     let lab = lab!();
     let host = lab.host("alpha");
     let mut launch = peer::command(&host, "launch");

@@ -67,7 +67,7 @@ mod single_sign_on;
 mod sites;
 mod slow_dns;
 mod stock_debian;
-mod strangers;
+mod untrusted;
 mod upgrade;
 mod views;
 mod wire_evidence;

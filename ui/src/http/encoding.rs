@@ -2,6 +2,5 @@
 
 pub(crate) mod accept_encoding;
 pub(crate) mod etag;
-pub(crate) mod gzip_json;
 pub(crate) mod json_parts;
 pub(crate) mod shared_json;

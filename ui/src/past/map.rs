@@ -5,19 +5,16 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use axum::extract::State;
-use axum::http::HeaderMap;
 use axum::response::{IntoResponse as _, Response};
 use history::recording::{Direction, Moment, Recording};
 use serde::Serialize;
 use tokio::task::spawn_blocking;
-use topology::{HostId, Threads, Timestamp, ViewKind, ViewOptions};
+use topology::{HostId, Timestamp, ViewKind, ViewOptions};
 use utoipa::ToSchema;
 
 use super::PastError;
 use super::replays::ViewedReplay;
 use crate::http::client::Client;
-use crate::http::encoding::accept_encoding::accepts_gzip;
-use crate::http::encoding::gzip_json::GzipJson;
 use crate::http::encoding::shared_json::SharedJson;
 use crate::http::error::{ApiError, bad_parameter};
 use crate::http::params::Params;
@@ -58,7 +55,6 @@ struct MapRequest {
     /// Whether the metrics of unchanged nodes and of edges are updated too. This reads the flows of all hosts, which takes longer than the
     /// rest of a step. Live views also send the structure first.
     trigger: MessageTrigger,
-    accepts_gzip: bool,
     now: Timestamp,
 }
 
@@ -96,10 +92,9 @@ pub(crate) async fn serve(
     client: Client,
     time: PastTime,
     Params(query): Params,
-    headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let past = api.past()?;
-    let request = MapRequest::parse(query, &headers, time, clock::now())?;
+    let request = MapRequest::parse(query, time, clock::now())?;
     let lease = past.replays.lease(past.queue.wait(client).await, request.at, request.since);
     let recording = past.recording.clone();
     let (_, (response, replaced)) = lease.run(move |replay| request.respond(&recording, replay)).await?;
@@ -109,12 +104,7 @@ pub(crate) async fn serve(
 }
 
 impl MapRequest {
-    fn parse(
-        mut query: BTreeMap<String, String>,
-        headers: &HeaderMap,
-        time: PastTime,
-        now: Timestamp,
-    ) -> Result<Self, ApiError> {
+    fn parse(mut query: BTreeMap<String, String>, time: PastTime, now: Timestamp) -> Result<Self, ApiError> {
         let kind = kind_in_query(&mut query)?;
         refuse_search(kind, &query)?;
         let direction = match query.get("move").map(String::as_str) {
@@ -135,7 +125,6 @@ impl MapRequest {
             direction,
             since,
             trigger,
-            accepts_gzip: accepts_gzip(headers),
             now,
         })
     }
@@ -171,19 +160,10 @@ impl MapRequest {
             recorded: moment.is_recorded,
             unknown_hosts: moment.unknown.iter().map(|host| UnknownHost { id: &host.id, name: &host.name }).collect(),
         };
-        let response = self.encode(document, moment.cluster.threads());
+        let response = SharedJson::new(&document).into_response();
         stream.shown = Some(moment);
         replay.streams.put(stream);
         Ok((response, replaced))
-    }
-
-    /// Somebody drags a marker and waits for each response. The compression of the router would need a third of this time.
-    fn encode(self, document: impl Serialize, threads: &Threads) -> Response {
-        if self.accepts_gzip {
-            GzipJson::new(&document, threads).into_response()
-        } else {
-            SharedJson::new(&document).into_response()
-        }
     }
 
     /// The nearest moment at which the view changed. The recording does not know the options of the view, so this function looks at the
