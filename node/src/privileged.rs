@@ -36,10 +36,10 @@ use topology::HostId;
 use tracing::{info, warn};
 
 use crate::RunError;
-use crate::shared::channel::setup::{SandboxedConfig, Setup};
 use crate::shared::channel::{QUEUE_MAX, Reader, Started, TO_PRIVILEGED_BYTES_MAX, ToPrivileged, ToSandboxed};
 use crate::shared::config::Config;
 use crate::shared::identity::SandboxedIdentity;
+use crate::shared::setup::{SandboxedConfig, Setup};
 use crate::shared::state_files::FileCopies;
 use crate::shared::tasks::Tasks;
 use crate::shared::{STOP_TIMEOUT, channel, host_id};

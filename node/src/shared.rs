@@ -8,6 +8,7 @@ pub(crate) mod leader_election;
 pub(crate) mod local_facts;
 pub mod map_address;
 pub mod services_file;
+pub(crate) mod setup;
 pub(crate) mod state_files;
 pub(crate) mod tasks;
 pub(crate) mod watcher;

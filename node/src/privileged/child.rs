@@ -16,7 +16,7 @@ use sandbox::descriptors;
 
 use super::sandboxed_log::SandboxedLog;
 use crate::shared::channel::encode;
-use crate::shared::channel::setup::Setup;
+use crate::shared::setup::Setup;
 
 /// The beginnings of the variables that the sandboxed process gets, in upper case. Others can have secrets of root. Both processes need the same
 /// libraries and the same clock, also under libfaketime.

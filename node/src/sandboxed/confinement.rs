@@ -11,8 +11,8 @@ use rustix::process::{Signal, chdir, fchdir, geteuid, set_parent_process_death_s
 use rustix::thread::CapabilitySet;
 
 use crate::RESERVED_PORTS;
-use crate::shared::channel::setup::Setup;
 use crate::shared::config::Membership;
+use crate::shared::setup::Setup;
 
 /// The warning for a kernel without Landlock.
 pub const NO_LANDLOCK: &str = "this kernel has no Landlock, so only the permissions of files limit what the sandboxed process can open: \

@@ -21,8 +21,8 @@ use probe::schedule::read_clocks;
 
 pub(crate) use self::logs::DemoLogs;
 use crate::sandboxed::history_thread::{RECORDED_HOSTS_MAX, commit, demo_stores, record};
-use crate::shared::channel::setup::SandboxedConfig;
 use crate::shared::config::DemoConfig;
+use crate::shared::setup::SandboxedConfig;
 
 /// Everybody sees the same demo, so that people can talk about it and tests can rely on it.
 const SEED: u64 = 1;

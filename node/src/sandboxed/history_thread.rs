@@ -20,8 +20,8 @@ use tokio_util::sync::CancellationToken;
 use topology::{Cluster, HostId, Timestamp};
 use tracing::warn;
 
-use crate::shared::channel::setup::SandboxedConfig;
 use crate::shared::config::HistoryConfig;
+use crate::shared::setup::SandboxedConfig;
 
 const CHANGES_FILE: &str = "changes.sqlite";
 

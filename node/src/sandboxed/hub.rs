@@ -48,7 +48,6 @@ use crate::shared::channel::{EncodedChange, HostChanges, QUEUE_MAX};
 use crate::shared::identity::MESH_TIME_AT_START;
 use crate::shared::local_facts::LocalFacts;
 pub(crate) use copied_key::CopiedKey;
-pub(crate) use departures::LEAVE_KEY;
 pub(crate) use dial_back::DialBackSync;
 pub(crate) use map::{Fetched, MapChannels, MeshMap};
 pub(crate) use mesh_time::MeshTime;

@@ -15,8 +15,8 @@ use tracing::{info, warn};
 use ui::{ProblemLog, RevokedTokens, SharedSettings};
 
 use crate::sandboxed::roster::{SharedRoster, StoredRoster};
-use crate::shared::channel::setup::SandboxedConfig;
 use crate::shared::identity::SandboxedIdentity;
+use crate::shared::setup::SandboxedConfig;
 use crate::shared::state_files::StateFiles;
 
 const PROBLEMS_FILE: &str = "problems.json";

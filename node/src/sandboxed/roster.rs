@@ -26,6 +26,9 @@ pub(crate) use last_facts::LastFacts;
 pub(crate) use overlay::Overlay;
 pub(crate) use shared::{RosterFeed, SharedRoster, host_liveness};
 
+/// Key of the entry that a peer publishes when it leaves. The next run does not have it.
+pub(crate) const LEAVE_KEY: &[u8] = b"goodbye";
+
 /// Maximum number of hosts. Any member can invent hosts.
 const HOSTS_MAX: usize = 4096;
 

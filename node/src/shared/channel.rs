@@ -6,8 +6,6 @@
 
 mod connections;
 mod messages;
-pub(crate) mod secrets;
-pub(crate) mod setup;
 
 use std::io;
 use std::time::Duration;

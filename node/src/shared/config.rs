@@ -5,6 +5,7 @@ mod membership;
 mod mesh;
 pub(crate) mod notify;
 mod probes;
+pub(crate) mod secret_text;
 
 use serde::{Deserialize, Serialize};
 use state_dir::StateDir;

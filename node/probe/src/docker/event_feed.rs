@@ -1,7 +1,7 @@
 //! The subscription to the events of a daemon. The daemon, or a proxy in front of it, can refuse the subscription or end it at any
 //! time, and still respond to all other requests. Then the feed subscribes again later, with growing backoffs.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bollard::errors::Error;
 use bollard::models::EventMessage;
@@ -11,7 +11,6 @@ use limits::Backoff;
 use tokio::time::{Instant, sleep_until};
 
 use super::client::DaemonClient;
-use super::session::now_unix;
 
 /// First and longest backoff before the next attempt to subscribe.
 const BACKOFFS: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(300)];
@@ -123,4 +122,9 @@ impl EventFeed {
         self.subscribed_at = now + self.backoff.failed(now.into_std());
         self.stream = None;
     }
+}
+
+/// Time since 1970.
+pub(super) fn now_unix() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }

@@ -8,7 +8,7 @@
 //! respond to a ping.
 
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use bollard::errors::Error;
 use bollard::models::{ContainerSummary, EventMessage};
@@ -22,9 +22,9 @@ use topology::model::fact::{Container, Image, SourceState, SourceStatus};
 use topology::{ContainerId, ImageId, Timestamp};
 
 use super::client::DaemonClient;
-use super::endpoint::{DaemonFailure, DockerDaemon};
+use super::daemon::{DaemonFailure, DockerDaemon};
 use super::event::{self, DockerEventAction};
-use super::event_feed::{EventFeed, FeedProblem, FeedUpdate};
+use super::event_feed::{EventFeed, FeedProblem, FeedUpdate, now_unix};
 use super::publisher::HubClosed;
 use super::registry::{InspectOutcome, InspectRequest, InspectScope, MissingContainers};
 use super::stats::DockerStatsStreams;
@@ -510,11 +510,6 @@ fn says_gone(message: &str) -> bool {
     // Docker writes `No such container: …`. podman writes `… no such container` and `… image not known`.
     let message = message.to_lowercase();
     ["no such", "not known"].iter().any(|words| message.contains(words))
-}
-
-/// Time since 1970.
-pub(super) fn now_unix() -> Duration {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
 #[cfg(test)]

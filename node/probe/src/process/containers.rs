@@ -15,6 +15,7 @@ use topology::model::metrics::{ContainerMetrics, ContainerSample};
 use topology::{ContainerId, ProcessId, Timestamp};
 
 use super::container_io::{ContainerIo, ProcessIoFiles};
+use super::details::CgroupParser;
 use super::rate;
 
 /// Maximum number of containers. A host runs at most a few hundred. Processes of further containers are shown without a
@@ -114,16 +115,6 @@ impl CgroupContainers {
                 container.dirs = CgroupDirs::resolve(&self.mounts, &container.paths);
             }
         }
-    }
-
-    /// The container that the content of `/proc/PID/cgroup` names.
-    pub(super) fn membership(&self, text: &str) -> Option<CgroupMembership> {
-        Some(cgroup::parse(text)?.with_owner(&self.mounts, self.host_user))
-    }
-
-    /// The plain container that the content of `/proc/PID/cgroup` names.
-    pub(super) fn plain_container(&self, text: &str) -> Option<PlainContainer> {
-        cgroup::parse_plain(text, &self.boot_id)
     }
 
     /// Whether containers were left out since the last call, because there are too many.
@@ -276,6 +267,16 @@ impl CgroupContainers {
             }
         }
         (ContainerMetrics::of_rows(at, rows), unmeasured)
+    }
+}
+
+impl CgroupParser for CgroupContainers {
+    fn membership(&self, text: &str) -> Option<CgroupMembership> {
+        Some(cgroup::parse(text)?.with_owner(&self.mounts, self.host_user))
+    }
+
+    fn plain_container(&self, text: &str) -> Option<PlainContainer> {
+        cgroup::parse_plain(text, &self.boot_id)
     }
 }
 

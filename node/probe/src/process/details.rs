@@ -1,7 +1,6 @@
 //! Details of a process that are read when it is new, and rarely afterwards: arguments, user, limits, network namespace
 //! and cgroups.
 
-use super::containers::CgroupContainers;
 use super::display_name;
 use super::procfs::{Procfs, ProcfsReadError};
 use probe_base::cgroup::{CgroupMembership, PlainContainer};
@@ -24,9 +23,18 @@ pub(super) struct ProcessDetails {
     pub(super) denied: bool,
 }
 
+/// Finds the container of a process in the text of `/proc/PID/cgroup`.
+pub(super) trait CgroupParser {
+    /// The container that the content of `/proc/PID/cgroup` names.
+    fn membership(&self, text: &str) -> Option<CgroupMembership>;
+
+    /// The plain container that the content of `/proc/PID/cgroup` names.
+    fn plain_container(&self, text: &str) -> Option<PlainContainer>;
+}
+
 impl ProcessDetails {
     /// Reads the details; `None` if the process has ended. If this kernel lacks a file, its values stay unknown.
-    pub(super) fn read(procfs: &mut Procfs, containers: &CgroupContainers, pid: u32, comm: &[u8]) -> Option<Self> {
+    pub(super) fn read(procfs: &mut Procfs, containers: &impl CgroupParser, pid: u32, comm: &[u8]) -> Option<Self> {
         let mut buffer = [0; FILE_BYTES_MAX];
         let mut denied = false;
         let mut is_denied = |error: ProcfsReadError| denied |= error == ProcfsReadError::Denied;

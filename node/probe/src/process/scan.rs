@@ -9,9 +9,8 @@ use std::time::{Duration, Instant};
 use flows::ProcessTable;
 use probe_base::SourceId;
 use probe_base::cgroup::{CgroupCreator, CgroupMembership, UnmeasuredContainers};
-use probe_base::process::ProcessStat;
 use probe_base::process::cpu_clock::CpuClockReading;
-use probe_base::process::{SHORT_PROCESS, host_netns, living_thread};
+use probe_base::process::{ProcessStat, SHORT_PROCESS, host_netns, living_thread};
 use probe_base::schedule::ClockReading;
 use topology::model::fact::{Fact, SourceState, SourceStatus};
 use topology::model::metrics::{ContainerMetrics, ContainerSample, ProcessMetrics};
@@ -464,7 +463,13 @@ impl ProcessScanner {
     }
 
     fn table(&self) -> ProcessTable {
-        ProcessTable { rows: self.known.iter().map(|(pid, known)| (*pid, known.row(&self.workloads))).collect() }
+        ProcessTable {
+            rows: self
+                .known
+                .iter()
+                .map(|(pid, known)| (*pid, known.row(|id| self.workloads.is_application(id))))
+                .collect(),
+        }
     }
 
     /// Metrics of processes and containers since the last regular scan, and the containers that could not be measured.

@@ -9,10 +9,8 @@ use probe_base::process::cpu_clock::CpuClockReading;
 use topology::model::fact::Process;
 use topology::{ContainerId, ProcessId};
 
-use super::containers::CgroupContainers;
-use super::details::ProcessDetails;
+use super::details::{CgroupParser, ProcessDetails};
 use super::display_name;
-use super::host_workloads::HostWorkloads;
 use super::procfs::Procfs;
 
 /// After a process has started or called exec, this number of regular scans read its details again. A process that was just
@@ -79,7 +77,7 @@ impl ScannedProcess {
         stat: &ProcessStat<'_>,
         cpu_ticks_before: Option<u64>,
         procfs: &mut Procfs,
-        containers: &CgroupContainers,
+        containers: &impl CgroupParser,
     ) -> Option<Self> {
         let mut known = Self {
             fact: Process::new(ProcessId { pid, start: stat.start }),
@@ -163,7 +161,7 @@ impl ScannedProcess {
     }
 
     /// Reads the details again. Returns whether they changed; `None` if the process has ended.
-    pub(super) fn refresh_details(&mut self, procfs: &mut Procfs, containers: &CgroupContainers) -> Option<bool> {
+    pub(super) fn refresh_details(&mut self, procfs: &mut Procfs, containers: &impl CgroupParser) -> Option<bool> {
         if self.is_kernel_thread {
             return Some(false);
         }
@@ -226,7 +224,7 @@ impl ScannedProcess {
     }
 
     /// The row for other probes.
-    pub(super) fn row(&self, workloads: &HostWorkloads) -> ProcessRow {
+    pub(super) fn row(&self, is_application: impl Fn(&ContainerId) -> bool) -> ProcessRow {
         ProcessRow {
             id: self.fact.id,
             name: self.name.clone(),
@@ -234,7 +232,7 @@ impl ScannedProcess {
             netns: self.fact.netns,
             // For the other probes, a host workload is a part of the host.
             container: self.fact.container.clone().filter(|container| !container.is_host_workload()),
-            application: self.fact.container.clone().filter(|container| workloads.is_application(container)),
+            application: self.fact.container.clone().filter(is_application),
         }
     }
 }

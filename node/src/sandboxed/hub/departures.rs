@@ -14,8 +14,7 @@ use topology::Netns;
 use topology::model::fact::{Host, InterfaceAddress};
 use tracing::info;
 
-/// Key of the entry that a peer publishes when it leaves. The next run does not have it.
-pub(crate) const LEAVE_KEY: &[u8] = b"goodbye";
+use crate::sandboxed::roster::LEAVE_KEY;
 
 /// Time in which a peer can restart after its leave message without leaving the map.
 const RETURN_WITHIN: Duration = Duration::from_secs(10);

@@ -13,7 +13,8 @@ use topology::{FactKey, Timing};
 use tracing::debug;
 
 use super::relay::setting_entry;
-use super::{Hub, LEAVE_KEY, wall_clock};
+use super::{Hub, wall_clock};
+use crate::sandboxed::roster::LEAVE_KEY;
 use crate::shared::identity::MESH_TIME_AT_START;
 
 /// A source that never finishes its first attempt delays the verdicts of its host for at most this time.

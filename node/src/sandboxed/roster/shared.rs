@@ -15,7 +15,7 @@ use ui::SharedSettings;
 
 use super::last_facts::decode;
 use super::{LastFacts, Roster};
-use crate::sandboxed::hub::LEAVE_KEY;
+use crate::sandboxed::roster::LEAVE_KEY;
 use crate::shared::host_id;
 
 const EXPECTED_KEY: &[u8] = b"expected";

@@ -19,9 +19,9 @@ use tracing::debug;
 
 use super::TenantSummary;
 use super::assignments::Assignments;
-use crate::sandboxed::hub::{Fetched, LEAVE_KEY, MapChannels, MeshMap, MeshTime, learn_settings};
+use crate::sandboxed::hub::{Fetched, MapChannels, MeshMap, MeshTime, learn_settings};
 use crate::sandboxed::network::{Links, LocalMeshStatus};
-use crate::sandboxed::roster::{RosterFeed, SharedRoster};
+use crate::sandboxed::roster::{LEAVE_KEY, RosterFeed, SharedRoster};
 
 /// A turn takes no further event or host after this time.
 const TURN: Duration = Duration::from_millis(2);

@@ -12,7 +12,7 @@ use topology::model::graph::FactChange;
 use topology::{ClusterId, HostId};
 use tracing::info;
 
-use crate::sandboxed::hub::LEAVE_KEY;
+use crate::sandboxed::roster::LEAVE_KEY;
 use crate::shared::host_id;
 
 /// Maximum length of the name of a host here, in bytes.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use topology::HostId;
 
 use super::MeshConfig;
-use crate::shared::channel::secrets::ServiceTokenText;
+use crate::shared::config::secret_text::ServiceTokenText;
 
 /// How a peer belongs to a mesh.
 #[derive(Clone, Debug, Serialize, Deserialize)]

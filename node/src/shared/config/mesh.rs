@@ -10,7 +10,7 @@ use limits::UntrustedAddresses;
 use serde::{Deserialize, Serialize};
 use serde_with::{As, serde_conv};
 
-use crate::shared::channel::secrets::SecretText;
+use crate::shared::config::secret_text::SecretText;
 
 /// How a peer finds and accepts other peers.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -13,7 +13,7 @@ use serde_with::As;
 use topology::Timing;
 use topology::model::fact::LastMessage;
 
-use crate::shared::channel::secrets::WebhookText;
+use crate::shared::config::secret_text::WebhookText;
 
 /// The end of the path at which Alertmanager accepts alerts.
 pub(crate) const ALERTS_PATH: &str = "/api/v2/alerts";

@@ -12,11 +12,19 @@ use topology::{ClusterId, Timestamp};
 
 use super::events::known_phrases;
 use super::fields::pairs;
-use super::pods::{CREATION_HOLD_S, SLOW_HOLD_S, START_HOLD_S};
 use crate::orchestrators::{items, number, text, time, trouble};
 
 /// A node that has just joined is not ready for some seconds.
 const NODE_HOLD_S: u64 = 30;
+
+/// A pod that cannot start is reported after this many seconds. A registry or a Secret can be missing for a moment.
+pub(super) const START_HOLD_S: u64 = 30;
+
+/// The same for a pod whose containers are being created. This includes the pull of large images. Events report a failure earlier.
+pub(super) const CREATION_HOLD_S: u64 = 600;
+
+/// The same for a pod that is not scheduled or not ready. A new node or a large application needs this time.
+pub(super) const SLOW_HOLD_S: u64 = 60;
 
 /// Parts of the names of the annotations that add a method, a header or a query to a route: those of ingress-nginx, Kong, the load balancer
 /// of AWS, and Skipper.

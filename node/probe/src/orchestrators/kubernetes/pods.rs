@@ -5,17 +5,8 @@ use topology::ClusterId;
 use topology::model::fact::{ContainerExit, ObjectKind, PodStatus, TroubleKind};
 use topology::model::workload::cron_job_of;
 
-use super::convert::{Entry, Finding, after, condition, entry, finding};
+use super::convert::{CREATION_HOLD_S, Entry, Finding, SLOW_HOLD_S, START_HOLD_S, after, condition, entry, finding};
 use crate::orchestrators::{items, number, text, time};
-
-/// A pod that cannot start is reported after this many seconds. A registry or a Secret can be missing for a moment.
-pub(super) const START_HOLD_S: u64 = 30;
-
-/// The same for a pod that is not scheduled or not ready. A new node or a large application needs this time.
-pub(super) const SLOW_HOLD_S: u64 = 60;
-
-/// The same for a pod whose containers are being created. This includes the pull of large images. Events report a failure earlier.
-pub(super) const CREATION_HOLD_S: u64 = 600;
 
 /// An evicted pod stays until somebody deletes it, but its problem ends after this many seconds.
 const EVICTION_SHOWN_S: u64 = 900;

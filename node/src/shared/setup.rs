@@ -13,7 +13,7 @@ use topology::model::fact::{Monitoring, SharedChecks};
 use topology::search::AlertRule;
 use ui::{Access, IssuerUrl, Tls};
 
-use crate::shared::channel::secrets::OperatorKeyText;
+use crate::shared::config::secret_text::OperatorKeyText;
 use crate::shared::config::{Config, DemoConfig, HistoryConfig, Membership, NotifyConfig, hostname};
 use crate::shared::identity::SandboxedIdentity;
 use crate::shared::state_files::FileCopies;
