@@ -264,7 +264,7 @@ unit: setup-unit $(PAGE) ## run the unit, property and simulation tests; needs n
 	$(call run-tests,$(AS_USER),--workspace --tests,not $(NEEDS_ROOT))
 
 .PHONY: fuzz
-fuzz: setup ## fuzz the classifier of packets and the decoders of messages from other peers and the front, for FUZZ_SECONDS each
+fuzz: setup ## fuzz the classifier of packets and the decoders of messages from other peers and the sandboxed process, for FUZZ_SECONDS each
 	@scripts/setup.sh fuzz
 	mkdir -p $(FUZZ)/artifacts $(FUZZ)/corpus/{classifier,channel}
 	clang -O1 -g -DFUZZER -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=all $(CLASSIFIER)/replay.c -o $(TARGET)/fuzz-classifier
@@ -471,7 +471,7 @@ cost-as-root: setup build-costs
 	@$(AS_ROOT) $(RELEASE)/$(COMMAND)
 
 $(MODULES): $(WEB)/package-lock.json
-	cd $(WEB) && npm ci --no-audit --no-fund
+	cd $(WEB) && npm ci --include=dev --no-audit --no-fund
 	@touch $@
 
 $(PAGE): $(MODULES) $(PAGE_SOURCES)

@@ -34,7 +34,7 @@ function replaceUses(file, name, expression) {
 for (const [file, text] of new Map(sources)) {
   const idOf = (name) => `${file.slice(SOURCE.length)}:${name}`;
   for (const [, isShared, name, type] of text.matchAll(CONSTANT)) {
-    // The recordings have the interval of the judge.
+    // The recordings have the interval of the detector.
     if (name === "INTERVAL") continue;
     const factor = `crate::factor("${idOf(name)}")`;
     const scaled = type === "Duration" ? `${name}.mul_f64(${factor})` : `((${name} as f64 * ${factor}) as ${type})`;

@@ -43,7 +43,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 
 /// An error is one line for people.
 fn build_page(web: &Path) -> Result<(), String> {
-    for command in ["ci --no-audit --no-fund", "run build"] {
+    for command in ["ci --include=dev --no-audit --no-fund", "run build"] {
         let status = Command::new("npm").args(command.split(' ')).current_dir(web).stdout(std::io::stderr()).status();
         if !status.map_err(|error| format!("cannot start npm: {error}"))?.success() {
             return Err(format!("`npm {command}` has failed in {}", web.display()));

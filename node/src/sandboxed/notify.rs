@@ -118,11 +118,11 @@ async fn run(
     updates: UpdateSender,
 ) {
     let (source, target) = (notifier.source, notifier.target.clone());
-    let offered_since = page::offered_since(&files, read_clocks().at);
+    let own_page = config.page.as_ref().map(|page| (page, page::offered_since(&files, read_clocks().at)));
     let mut published = None;
     for round in 0_u64.. {
         if round.is_multiple_of(ROUNDS_PER_ADDRESS) {
-            notifier.page = config.page.as_ref().and_then(|page| page.offer(offered_since));
+            notifier.page = own_page.and_then(|(page, since)| page.offer(since));
         }
         let (cluster, now) = (clusters.borrow().clone(), read_clocks());
         notifier.observe(now, &cluster, &problems.tracker());

@@ -218,7 +218,7 @@ fn a_project_and_a_problem_have_one_log_that_the_hosts_search() {
 
     let alpha = shop.mesh.hosts[0].namespaces();
     let link = |role| {
-        let printed = alpha.run(binary(), &["login", "--key", OPERATOR_KEY, "--level", role]);
+        let printed = alpha.run(binary(), &["login", "--key", OPERATOR_KEY, "--role", role]);
         let link = printed.split_whitespace().find(|word| word.contains("://HOST:")).expect("a link");
         link.replace("HOST", &alpha.address().to_string())
     };

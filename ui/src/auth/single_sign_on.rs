@@ -28,7 +28,7 @@ use crate::server::random::random_bytes;
 /// Longest time for which a member of a tenant stays signed in, even if the ID token lasts longer.
 pub const MEMBER_SESSION_MAX: Duration = Duration::from_hours(24);
 
-/// Part of the state of each renewal. `ui/web/src/privileged/net/sign-in.ts` recognises it too.
+/// Part of the state of each renewal. `ui/web/src/core/net/sign-in.ts` recognises it too.
 const RENEWAL_MARK: &str = ".renewal.";
 
 /// The single sign-on of a host or of the hosted service.

@@ -252,7 +252,7 @@ test("the page says what is wrong if a proxy passes on neither WebSockets nor ev
   ignoreErrors("403");
 });
 
-test("a peer without a table of relations has no button for changes, and gets no queries", async () => {
+test("a peer without a store of changes has no button for changes, and gets no queries", async () => {
   const asked = [];
   page.on("request", (request) => request.url().includes("api/changes") && asked.push(request.url()));
   await editJson("**/api", ({ capabilities }) => (capabilities.changes = false));

@@ -19,7 +19,7 @@ use libp2p::swarm::{
 
 use gossip::PeerId;
 
-/// Name and version of the protocol between neighbours. Version 1 had another state hash and another encoding of facts.
+/// Name and version of the protocol between neighbours. A peer with another version is refused.
 pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/scope/sync/3");
 
 /// An event about a substream.

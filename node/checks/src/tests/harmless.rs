@@ -25,8 +25,6 @@ fn ended(container: Container, cause: ExitCause) -> Fact {
     Fact::Container(Container { state: ContainerState::Exited(137), last_exit, ..container })
 }
 
-impl World {}
-
 fn at_traefik(path: &str) -> String {
     format!("https://shop.test{path} at 10.0.0.1:443")
 }

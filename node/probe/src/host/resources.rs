@@ -1,9 +1,15 @@
 //! CPU, memory and load of the whole machine, from `/proc/stat`, `/proc/meminfo` and `/proc/loadavg` (proc(5)).
 
+use std::fs::File;
+use std::io::Read as _;
 use std::path::Path;
 
 use procfs::{FromRead, FromReadSI, KernelStats, LoadAverage, Meminfo};
 use topology::Timestamp;
+
+/// `procfs` refuses a `/proc/meminfo` without these fields, and gVisor has none of them. The lines of the real file replace these.
+const MEMINFO_DEFAULTS: &str =
+    "SwapCached: 0\nSlab: 0\nCommitted_AS: 0\nVmallocTotal: 0\nVmallocUsed: 0\nVmallocChunk: 0\n";
 
 /// Boot time, CPUs and memory of the machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,7 +97,8 @@ impl HostMemory {
     /// Reads `/proc/meminfo`. Kernels before 3.14 do not report available memory, so free and cached pages are used instead.
     #[must_use]
     pub fn read(proc_root: &Path) -> Option<Self> {
-        let memory = Meminfo::from_file(proc_root.join("meminfo")).ok()?;
+        let file = File::open(proc_root.join("meminfo")).ok()?;
+        let memory = Meminfo::from_read(MEMINFO_DEFAULTS.as_bytes().chain(file)).ok()?;
         let estimate = memory.mem_free.saturating_add(memory.buffers).saturating_add(memory.cached);
         let swap = [memory.swap_total.saturating_sub(memory.swap_free), memory.swap_total];
         Some(Self {

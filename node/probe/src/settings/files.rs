@@ -362,10 +362,14 @@ fn has_configuration_ending(path: &str) -> bool {
 
 /// Whether a path of the host is on a file system with a server, or has one below it.
 fn may_hang(proc_root: &Path, path: &Path) -> bool {
-    let mounts = Vec::<MountEntry>::from_file(proc_root.join("1/mounts")).unwrap_or_default();
+    // One mount point that is not UTF-8 must not hide the others.
+    let table = std::fs::read(proc_root.join("1/mounts")).unwrap_or_default();
+    let mounts = Vec::<MountEntry>::from_read(String::from_utf8_lossy(&table).as_bytes()).unwrap_or_default();
     mounts.iter().any(|mount| {
+        // `procfs` decodes all escapes except that of a space.
+        let point = mount.fs_file.replace("\\040", " ");
         ["nfs", "cifs", "smb", "ceph", "fuse", "autofs"].iter().any(|remote| mount.fs_vfstype.starts_with(remote))
-            && (path.starts_with(&mount.fs_file) || Path::new(&mount.fs_file).starts_with(path))
+            && (path.starts_with(&point) || Path::new(&point).starts_with(path))
     })
 }
 

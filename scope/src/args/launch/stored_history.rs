@@ -20,6 +20,7 @@ pub(crate) struct StoredHistoryArgs {
     /// Disk space for the list of this host's changes; 0 switches it off
     ///
     /// The file is front/changes.sqlite in the state directory. `scope changes` needs it.
+    // The flag has its name from 0.4, whose settings stay valid.
     #[arg(long = "relations", value_name = "SIZE", env = "SCOPE_RELATIONS", default_value = "64MB", value_parser = file_size)]
     changes: u64,
 }

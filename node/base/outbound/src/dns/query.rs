@@ -59,9 +59,11 @@ impl Server {
     /// A response without records, or with an error code, is an error.
     async fn ask(self, name: &Name, kind: RecordType) -> Result<DnsResponse, NetError> {
         if !self.is_tcp_only {
-            let response = self.over_udp(name, kind).await?;
-            if !response.truncation {
-                return Ok(DnsError::from_response(response)?);
+            match self.over_udp(name, kind).await {
+                Ok(response) if !response.truncation => return Ok(DnsError::from_response(response)?),
+                // An answer that was cut inside a record cannot be decoded.
+                Ok(_) | Err(NetError::Proto(_)) => {}
+                Err(error) => return Err(error),
             }
         }
         let response = timeout(self.timeout, self.over_tcp(name, kind)).await.unwrap_or(Err(NetError::Timeout))?;

@@ -30,7 +30,7 @@ export interface ProblemChart extends Chart {
   metric: { label: string; format: string };
 }
 
-/** The requests of the outermost harmed server, and the usage of the subject. */
+/** The requests of the outermost affected server, and the usage of the subject. */
 export async function chartsOf(problem: Problem, span: Span, signal: AbortSignal): Promise<ProblemChart[]> {
   const period = { rangeMs: span.toMs - span.fromMs, nowMs: span.toMs, moment: rfc3339(span.toMs) };
   const load = async (

@@ -1,6 +1,6 @@
 /**
  * Reads logs in Docker's multiplexed format. Each piece has a header of 8 bytes: the channel, three zeros, and the length of the
- * piece, big-endian. Since version 0.3, a host puts the level and the part of the line in place of the first two zeros.
+ * piece, big-endian. A host puts the level and the part of the line in place of the first two zeros.
  */
 
 /** A line of `progress` has the time that a search has reached, and its number of bytes. */
