@@ -100,7 +100,7 @@ pub fn spawn(
                 true => (SourceState::Degraded, "too many TLS listeners: some certificates are not read"),
                 false => (SourceState::Ok, ""),
             };
-            let status = SourceStatus { state, mode: "handshakes".to_owned(), reason: reason.to_owned() };
+            let status = SourceStatus { state, mode: "handshakes".into(), reason: reason.to_owned() };
             RoundReport { updates: Vec::new(), status, other_threads_cpu_time: Duration::ZERO }
         }
     })

@@ -31,7 +31,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use topology::model::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceMode, SourceState, SourceStatus};
 
 pub use self::client::{RuntimeClient, RuntimeError, RuntimeRequest};
 use self::runtime::{CONTAINERS_MAX, CriRuntime, RuntimeState};
@@ -141,9 +141,9 @@ fn status(runtime: &CriRuntime, now: ClockReading) -> SourceStatus {
     let socket = runtime.socket.to_string_lossy();
     let socket = path_on_host(&socket);
     let (state, mode, reason) = match &runtime.state {
-        RuntimeState::Absent => (SourceState::Off, SourceStatus::ABSENT, format!("no container runtime at {socket}")),
+        RuntimeState::Absent => (SourceState::Off, SourceMode::Absent, format!("no container runtime at {socket}")),
         RuntimeState::Works => {
-            let mode = if runtime.has_events() { "events" } else { "polling" };
+            let mode = SourceMode::from(if runtime.has_events() { "events" } else { "polling" });
             match (runtime.left_out, runtime.pods_left_out) {
                 (0, 0) => (SourceState::Ok, mode, String::new()),
                 (containers, pods) => {
@@ -158,7 +158,7 @@ fn status(runtime: &CriRuntime, now: ClockReading) -> SourceStatus {
             let reason = "this containerd does not offer the Container Runtime Interface. This is normal if only Docker uses \
                           it. Otherwise remove `cri` from `disabled_plugins` in /etc/containerd/config.toml, or update a \
                           containerd older than 1.6";
-            (SourceState::Off, SourceStatus::ABSENT, reason.to_owned())
+            (SourceState::Off, SourceMode::Absent, reason.to_owned())
         }
         RuntimeState::Failed { since, error } => {
             let mut reason = reason(socket, error);
@@ -166,10 +166,10 @@ fn status(runtime: &CriRuntime, now: ClockReading) -> SourceStatus {
                 reason += &format!("; containers that still run are shown as they were at {}", since.at);
             }
             let is_short = now.clock.saturating_duration_since(since.clock) < GRACE;
-            (if is_short { SourceState::Degraded } else { SourceState::Off }, "", reason)
+            (if is_short { SourceState::Degraded } else { SourceState::Off }, SourceMode::None, reason)
         }
     };
-    SourceStatus { state, mode: mode.to_owned(), reason }
+    SourceStatus { state, mode, reason }
 }
 
 /// A text for people: the problem, the socket and what to do.

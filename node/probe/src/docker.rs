@@ -62,7 +62,7 @@ use rustix::process::{Pid, test_kill_process};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
-use topology::model::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceMode, SourceState, SourceStatus};
 use topology::{ContainerId, Timestamp};
 
 pub(crate) use self::client::get_json;
@@ -284,7 +284,7 @@ async fn run_at(
         cpu_budget: DockerCpuBudget::new(std::time::Instant::now(), thread_cpu_time()),
         unreadable,
         loss: None,
-        unavailable: SourceStatus { state: SourceState::Off, mode: String::new(), reason: String::new() },
+        unavailable: SourceStatus { state: SourceState::Off, mode: SourceMode::None, reason: String::new() },
         config,
     };
     let followed = async {
@@ -428,13 +428,13 @@ impl DockerProbe {
             reason.push_str(&format!("; containers that still run are shown as they were at {at}"));
         }
         let state = if self.is_in_grace() { SourceState::Degraded } else { SourceState::Off };
-        self.unavailable = SourceStatus { state, mode: String::new(), reason };
+        self.unavailable = SourceStatus { state, mode: SourceMode::None, reason };
         self.publisher.status(self.unavailable.clone()).await
     }
 
     /// Reports that this host has no such daemon. This is no problem, unless containers of this daemon run here.
     async fn report_absent(&mut self, reason: String) -> Result<(), HubClosed> {
-        self.unavailable = SourceStatus { state: SourceState::Off, mode: SourceStatus::ABSENT.to_owned(), reason };
+        self.unavailable = SourceStatus { state: SourceState::Off, mode: SourceMode::Absent, reason };
         self.publisher.status(self.unavailable.clone()).await
     }
 

@@ -159,7 +159,7 @@ impl HostProbe {
         let state = if reasons.is_empty() { SourceState::Ok } else { SourceState::Degraded };
         RoundReport {
             updates,
-            status: SourceStatus { state, mode: "procfs".to_owned(), reason: reasons.join("; ") },
+            status: SourceStatus { state, mode: "procfs".into(), reason: reasons.join("; ") },
             other_threads_cpu_time: elsewhere,
         }
     }

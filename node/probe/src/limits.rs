@@ -225,7 +225,7 @@ impl SaturationProbe {
         });
         let reason = self.file_systems.problem().unwrap_or_default();
         let state = if reason.is_empty() { SourceState::Ok } else { SourceState::Degraded };
-        let status = SourceStatus { state, mode: "polling".to_owned(), reason };
+        let status = SourceStatus { state, mode: "polling".into(), reason };
         let interval = self.last_round_at.replace(now.clock).map(|last| now.clock - last);
         let delay = interval.filter(|interval| *interval > SCHEDULE.base * 6 / 5).map(Signal::SamplesDelayed);
         (

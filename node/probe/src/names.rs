@@ -57,7 +57,7 @@ use probe_base::{ProbeUpdate, SourceId, UpdateSender, schedule};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use topology::model::fact::{Fact, REMOTE_NAMES_MAX, SourceState, SourceStatus};
+use topology::model::fact::{Fact, REMOTE_NAMES_MAX, SourceMode, SourceState, SourceStatus};
 
 use askers::AskerNamespaces;
 use lookup_signals::LookupSignals;
@@ -270,7 +270,7 @@ impl NamesProbe {
 
     fn status(&self, now: Instant, wanted: &RemoteAddresses) -> SourceStatus {
         if let Some(reason) = self.shared.failure() {
-            return SourceStatus { state: SourceState::Off, mode: String::new(), reason };
+            return SourceStatus { state: SourceState::Off, mode: SourceMode::None, reason };
         }
         let snooping = self.shared.snooping(now);
         let resolver = self.shared.with(|known| known.reverse.trouble());
@@ -293,7 +293,7 @@ impl NamesProbe {
         });
         let reasons: Vec<String> =
             [snooping.problem, resolver].into_iter().chain(others).chain([asker_cut]).flatten().collect();
-        SourceStatus { state, mode: mode.to_owned(), reason: reasons.join("; ") }
+        SourceStatus { state, mode: mode.into(), reason: reasons.join("; ") }
     }
 }
 

@@ -94,7 +94,7 @@ pub fn spawn(
                 Err(reason) => {
                     probe = Err(reason.clone());
                     let reason = format!("{reason}; edges have no requests, errors and latency");
-                    let status = SourceStatus { state: SourceState::Off, mode: "cgroup_skb".to_owned(), reason };
+                    let status = SourceStatus { state: SourceState::Off, mode: "cgroup_skb".into(), reason };
                     let updates = vec![ProbeUpdate::Requests(RequestReport::default())];
                     RoundReport { updates, status, other_threads_cpu_time: Duration::ZERO }
                 }
@@ -209,7 +209,7 @@ impl RequestProbe {
         let reason = overload.or_else(|| self.counter.basic_because().map(refusal));
         let status = SourceStatus {
             state: if reason.is_some() { SourceState::Degraded } else { SourceState::Ok },
-            mode: if is_recent(self.paused_at) { "cgroup_skb, sampled" } else { "cgroup_skb" }.to_owned(),
+            mode: if is_recent(self.paused_at) { "cgroup_skb, sampled" } else { "cgroup_skb" }.into(),
             reason: reason.unwrap_or_default(),
         };
         Ok((signals, RoundReport { updates, status, other_threads_cpu_time: cpu_time }))

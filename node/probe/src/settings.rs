@@ -46,7 +46,7 @@ pub fn spawn(
             signals.send(found);
             let problem = files.problem(now.at);
             let state = if problem.is_some() { SourceState::Degraded } else { SourceState::Ok };
-            let status = SourceStatus { state, mode: "polling".to_owned(), reason: problem.unwrap_or_default() };
+            let status = SourceStatus { state, mode: "polling".into(), reason: problem.unwrap_or_default() };
             RoundReport { updates: Vec::new(), status, other_threads_cpu_time }
         }
     })

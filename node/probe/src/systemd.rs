@@ -20,7 +20,7 @@ use probe_base::{ProbeUpdate, SourceId, UpdateSender};
 use tokio::sync::watch;
 use tokio::time::sleep;
 use topology::ContainerId;
-use topology::model::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceMode, SourceState, SourceStatus};
 use topology::model::workload::programs::SYSTEMD;
 
 pub use bus::{BusError, Job, Systemd};
@@ -46,13 +46,13 @@ pub type Units = Option<Arc<BTreeMap<ContainerId, UnitState>>>;
 
 /// Follows systemd until the hub has ended. It connects again if systemd executes itself again, as it does for an upgrade.
 pub async fn run(proc_root: PathBuf, units: watch::Sender<Units>, updates: UpdateSender) {
-    let report = async |state, mode: &str, reason: String| {
-        let status = SourceStatus { state, mode: mode.to_owned(), reason };
+    let report = async |state, mode: SourceMode, reason: String| {
+        let status = SourceStatus { state, mode, reason };
         updates.send(ProbeUpdate::Status(SourceId::Systemd, status)).await.is_ok()
     };
     if !Path::new(&host_path(BOOTED)).exists() {
         let reason = "this host has no systemd: programs have no exit codes, logs and controls";
-        report(SourceState::Off, SourceStatus::ABSENT, reason.to_owned()).await;
+        report(SourceState::Off, SourceMode::Absent, reason.to_owned()).await;
         return;
     }
     let boot_id = boot_id(&proc_root);
@@ -62,11 +62,11 @@ pub async fn run(proc_root: PathBuf, units: watch::Sender<Units>, updates: Updat
         let Err(error) = async {
             let systemd = Systemd::connect().await?;
             backoff.succeeded(Instant::now());
-            report(SourceState::Ok, "dbus", String::new()).await;
+            report(SourceState::Ok, "dbus".into(), String::new()).await;
             follower.follow(&systemd).await
         }
         .await;
-        if !report(SourceState::Off, "", error.to_string()).await {
+        if !report(SourceState::Off, SourceMode::None, error.to_string()).await {
             return;
         }
         let delay = backoff.failed(Instant::now());

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use probe::{ProbeUpdate, SourceId};
 use tokio::sync::{mpsc, watch};
 use topology::HostId;
-use topology::model::fact::{Fact, SourceStatus};
+use topology::model::fact::{Fact, SourceMode};
 use topology::model::graph::{FactChange, HostGraph};
 
 use crate::shared::channel::{EncodedChange, HostChanges, ToSandboxed};
@@ -52,7 +52,7 @@ impl FactMerger {
         self.facts.follow_clock();
         for update in updates {
             if let ProbeUpdate::Status(source, status) = &update
-                && status.mode != SourceStatus::STARTING
+                && status.mode != SourceMode::Starting
             {
                 self.awaited.remove(source);
             }

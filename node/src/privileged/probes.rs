@@ -11,7 +11,7 @@ use probe::{
     ProbeUpdate, SourceId, certificates, connections, cri, docker, host, limits, names, process, requests, systemd,
 };
 use tokio::sync::watch;
-use topology::model::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceMode, SourceState, SourceStatus};
 
 use crate::Redaction;
 use crate::privileged::orchestrators::OrchestratorTask;
@@ -218,7 +218,7 @@ fn redacted(config: &ProbeConfig, updates: probe::UpdateSender, tasks: &mut Task
 
 /// Reports that a source is disabled by the configuration.
 async fn report_disabled_source(updates: probe::UpdateSender, name: SourceId, reason: String) {
-    let off = SourceStatus { state: SourceState::Off, mode: SourceStatus::DISABLED.to_owned(), reason };
+    let off = SourceStatus { state: SourceState::Off, mode: SourceMode::Disabled, reason };
     // Sending fails only if the hub has ended. Then nobody needs the status.
     let _ = updates.send(ProbeUpdate::Status(name, off)).await;
 }

@@ -162,5 +162,5 @@ fn status(since_overload: Option<Duration>, refusals_error: Option<String>) -> S
         .map(|error| format!("cannot see the clients of a closed port, which needs CAP_NET_RAW: {error}"));
     let reason = overload.or(refusals_error);
     let state = if reason.is_some() { SourceState::Degraded } else { SourceState::Ok };
-    SourceStatus { state, mode: "signals".to_owned(), reason: reason.unwrap_or_default() }
+    SourceStatus { state, mode: "signals".into(), reason: reason.unwrap_or_default() }
 }

@@ -173,7 +173,7 @@ fn seconds(ticks: u64) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use topology::model::fact::SourceStatus;
+    use topology::model::fact::{SourceMode, SourceStatus};
 
     use super::*;
 
@@ -181,8 +181,9 @@ mod tests {
     fn metrics_cover_sources_the_mesh_and_the_process() {
         let mut registry = Registry::default();
         let metrics = PeerMetrics::new(&mut registry);
-        let sources = [("docker", SourceState::Off), ("host", SourceState::Ok)]
-            .map(|(name, state)| (name.to_owned(), SourceStatus { state, mode: String::new(), reason: String::new() }));
+        let sources = [("docker", SourceState::Off), ("host", SourceState::Ok)].map(|(name, state)| {
+            (name.to_owned(), SourceStatus { state, mode: SourceMode::None, reason: String::new() })
+        });
         metrics.observe_status(&ProbeStatus::of(sources.into()));
         metrics.observe_costs(&HostMetrics {
             probe_cpu: vec![("process".into(), 25)],

@@ -222,16 +222,16 @@ impl Notifier {
         let role = match self.role {
             Role::Leader => "sends",
             Role::Standby => "standby",
-            Role::Starting => SourceStatus::STARTING,
+            Role::Starting => "starting",
         };
         let mode = format!("{}, {role}", self.target.kind());
         match &self.delivery.failure {
             Some(reason) => SourceStatus {
                 state: SourceState::Degraded,
-                mode,
+                mode: mode.into(),
                 reason: format!("cannot send a notification: {reason}"),
             },
-            None => SourceStatus { state: SourceState::Ok, mode, reason: String::new() },
+            None => SourceStatus { state: SourceState::Ok, mode: mode.into(), reason: String::new() },
         }
     }
 

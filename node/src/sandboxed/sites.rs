@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
-use topology::model::fact::{Fact, Monitoring, Site, SiteState, SourceState, SourceStatus};
+use topology::model::fact::{Fact, Monitoring, Site, SiteState, SourceMode, SourceState, SourceStatus};
 use topology::{Cluster, HostId, Timing};
 
 use crate::shared::state_files::StateFiles;
@@ -157,14 +157,14 @@ impl SiteTask {
 
     fn status(&self, checker: &Checker) -> SourceStatus {
         let (state, mode, reason) = match (self.config.finds_sites, self.config.given.is_empty()) {
-            (false, true) => {
-                (SourceState::Off, SourceStatus::DISABLED, "switched off by --no-checks: no site is called")
+            (false, true) => (SourceState::Off, SourceMode::Disabled, "switched off by --no-checks: no site is called"),
+            (false, false) => (SourceState::Ok, "given sites".into(), ""),
+            _ if checker.is_full() => {
+                (SourceState::Degraded, "all sites".into(), "too many sites: some are not checked")
             }
-            (false, false) => (SourceState::Ok, "given sites", ""),
-            _ if checker.is_full() => (SourceState::Degraded, "all sites", "too many sites: some are not checked"),
-            _ => (SourceState::Ok, "all sites", ""),
+            _ => (SourceState::Ok, "all sites".into(), ""),
         };
-        SourceStatus { state, mode: mode.to_owned(), reason: reason.to_owned() }
+        SourceStatus { state, mode, reason: reason.to_owned() }
     }
 }
 

@@ -13,7 +13,7 @@ mod pod_owners;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use topology::model::fact::{Container, Fact, ProbeStatus, SourceState, SourceStatus};
+use topology::model::fact::{Container, Fact, ProbeStatus, SourceMode, SourceState, SourceStatus};
 use topology::model::graph::FactChange;
 use topology::model::metrics::{ContainerMetrics, LimitUsage, MetricBlock, MetricSummary};
 use topology::{ContainerId, FactKey};
@@ -169,10 +169,10 @@ impl LocalFacts {
 
     fn take_status(&mut self, name: SourceId, source: SourceStatus) {
         let state = source.state;
-        if source.mode == SourceStatus::DISABLED {
+        if source.mode == SourceMode::Disabled {
             self.changed_keys.extend(self.undescribed.keys().cloned().map(FactKey::Container));
         }
-        self.worked.extend((state != SourceState::Off && source.mode != SourceStatus::STARTING).then_some(name));
+        self.worked.extend((state != SourceState::Off && source.mode != SourceMode::Starting).then_some(name));
         self.status.sources.insert(name.to_string(), source);
         self.changed_keys.insert(FactKey::Status);
         if name.is_runtime() {
@@ -248,7 +248,7 @@ impl LocalFacts {
             "cri-o" => "containerd",
             other => other,
         });
-        container.name.is_empty() && runtime.is_none_or(|status| status.mode != SourceStatus::DISABLED)
+        container.name.is_empty() && runtime.is_none_or(|status| status.mode != SourceMode::Disabled)
     }
 
     fn is_described(&self, key: &FactKey) -> bool {
@@ -279,7 +279,8 @@ impl LocalFacts {
         self.status.sources.remove(FACTS);
         if let Some(reason) = reason {
             tracing::warn!(source = FACTS, reason, "degraded");
-            let source = SourceStatus { state: SourceState::Degraded, mode: String::new(), reason: reason.to_owned() };
+            let source =
+                SourceStatus { state: SourceState::Degraded, mode: SourceMode::None, reason: reason.to_owned() };
             self.status.sources.insert(FACTS.to_owned(), source);
         }
         self.changed_keys.insert(FactKey::Status);
@@ -290,8 +291,8 @@ impl LocalFacts {
     fn published_status(&self) -> ProbeStatus {
         let mut status = self.status.clone();
         for (name, source) in &mut status.sources {
-            if source.mode == SourceStatus::ABSENT && self.misses_runtime(name) {
-                source.mode.clear();
+            if source.mode == SourceMode::Absent && self.misses_runtime(name) {
+                source.mode = SourceMode::None;
             }
         }
         for name in &self.cut_runtimes {
@@ -302,7 +303,7 @@ impl LocalFacts {
             source.state = SourceState::Degraded;
         }
         for name in &self.stalled {
-            let first = SourceStatus { state: SourceState::Degraded, mode: String::new(), reason: String::new() };
+            let first = SourceStatus { state: SourceState::Degraded, mode: SourceMode::None, reason: String::new() };
             // The mode stays, because a runtime without one counts as down.
             let source = status.sources.entry(name.to_string()).or_insert(first);
             if source.state != SourceState::Off {
@@ -426,7 +427,7 @@ mod tests {
     }
 
     fn docker(state: SourceState) -> ProbeUpdate {
-        ProbeUpdate::Status(SourceId::Docker, SourceStatus { state, mode: String::new(), reason: String::new() })
+        ProbeUpdate::Status(SourceId::Docker, SourceStatus { state, mode: SourceMode::None, reason: String::new() })
     }
 
     /// Names of the changed containers. `None` stands for a removed container.
@@ -515,8 +516,7 @@ mod tests {
     fn a_container_does_not_wait_for_a_runtime_that_is_switched_off() {
         let fact = Fact::Container(Container { runtime: "podman".into(), ..Container::new(id()) });
         let found = || ProbeUpdate::Facts(SourceId::Process, [(fact.key(), fact.clone())].into());
-        let status =
-            SourceStatus { state: SourceState::Off, mode: SourceStatus::DISABLED.into(), reason: String::new() };
+        let status = SourceStatus { state: SourceState::Off, mode: SourceMode::Disabled, reason: String::new() };
         let disabled = || ProbeUpdate::Status(SourceId::Docker, status.clone());
         check(vec![(disabled(), vec![]), (found(), vec![Some("")])]);
         check(vec![(found(), vec![None]), (disabled(), vec![Some("")])]);
@@ -542,7 +542,7 @@ mod tests {
     fn an_absent_runtime_is_a_problem_only_if_its_containers_run_here() {
         let mut local_facts = LocalFacts::default();
         let reason = "podman's API is off".to_owned();
-        let absent = SourceStatus { state: SourceState::Off, mode: SourceStatus::ABSENT.to_owned(), reason };
+        let absent = SourceStatus { state: SourceState::Off, mode: SourceMode::Absent, reason };
         local_facts.take(ProbeUpdate::Status(SourceId::Podman, absent));
         let mut mode = |update| {
             local_facts.take(update);
@@ -562,14 +562,14 @@ mod tests {
             let fact = Fact::Container(Container { runtime: runtime.into(), ..Container::new(id()) });
             ProbeUpdate::Facts(SourceId::Process, [(fact.key(), fact)].into())
         };
-        assert_eq!(mode(container("docker")), Some(SourceStatus::ABSENT.to_owned()));
-        assert_eq!((mode(measured()), mode(measured())), (None, Some(SourceStatus::ABSENT.to_owned())));
-        assert_eq!(mode(ProbeUpdate::Facts(SourceId::Process, BTreeMap::new())), Some(SourceStatus::ABSENT.to_owned()));
+        assert_eq!(mode(container("docker")), Some(SourceMode::Absent));
+        assert_eq!((mode(measured()), mode(measured())), (None, Some(SourceMode::Absent)));
+        assert_eq!(mode(ProbeUpdate::Facts(SourceId::Process, BTreeMap::new())), Some(SourceMode::Absent));
         assert_eq!(mode(container("podman")), None);
-        assert_eq!((mode(measured()), mode(measured())), (None, Some(String::new())));
+        assert_eq!((mode(measured()), mode(measured())), (None, Some(SourceMode::None)));
         assert_eq!(
             mode(by_runtime(SourceId::Docker, &["web"])),
-            Some(SourceStatus::ABSENT.to_owned()),
+            Some(SourceMode::Absent),
             "another source describes it"
         );
     }

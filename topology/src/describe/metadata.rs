@@ -425,7 +425,7 @@ fn source_text(name: &str, source: &SourceStatus, entry: &HostEntry) -> String {
     let spending = entry.metrics.host().next_back().filter(|_| entry.life.is_live());
     let cost = spending.and_then(|block| block.cost(name)).map(|percent| format!("{percent} % of a CPU"));
     let lost = spending.and_then(|block| block.lost(name)).filter(|lost| *lost > 0).map(|lost| format!("{lost} lost"));
-    let words = [Some(word(source.state).to_owned()), Some(source.mode.clone()), cost, lost];
+    let words = [Some(word(source.state).to_owned()), Some(source.mode.to_string()), cost, lost];
     let words = join(words.into_iter().flatten().filter(|word| !word.is_empty()));
     if source.reason.is_empty() { words } else { format!("{words}: {}", source.reason) }
 }

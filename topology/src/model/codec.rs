@@ -118,7 +118,9 @@ mod tests {
 
     use super::*;
     use crate::demo::synthetic::SyntheticHost;
-    use crate::model::fact::{Container, ContainerState, Port, ProbeStatus, Protocol, SourceState, SourceStatus};
+    use crate::model::fact::{
+        Container, ContainerState, Port, ProbeStatus, Protocol, SourceMode, SourceState, SourceStatus,
+    };
     use crate::model::id::{ContainerId, Timestamp};
     use crate::model::metrics::MetricSummary;
 
@@ -134,7 +136,7 @@ mod tests {
     /// Facts of every kind that is encoded as a map.
     fn facts() -> Vec<Fact> {
         let host = SyntheticHost::new(1, 2);
-        let source = SourceStatus { state: SourceState::Off, mode: String::new(), reason: "no daemon".into() };
+        let source = SourceStatus { state: SourceState::Off, mode: SourceMode::None, reason: "no daemon".into() };
         let status = Fact::Status(ProbeStatus::of([("docker".to_owned(), source)].into()));
         let mut facts: Vec<Fact> = host.facts().into_iter().chain([status, container()]).collect();
         facts.dedup_by_key(|fact| std::mem::discriminant(fact));

@@ -15,6 +15,7 @@ mod object;
 mod object_change;
 mod silence;
 mod site;
+mod source_mode;
 mod symptom;
 mod workload_report;
 
@@ -42,6 +43,7 @@ pub use object::{
 pub use object_change::{FieldChange, ObjectChange};
 pub use silence::LabelSilence;
 pub use site::{CheckFailure, NotChecked, Site, SiteSource, SiteState};
+pub use source_mode::SourceMode;
 pub use symptom::{
     Anomaly, Degradation, FailingEdge, Failure, Limit, Stall, Symptom, SymptomEndpoint, SymptomKind, Worse,
 };
@@ -926,33 +928,25 @@ impl ProbeStatus {
 pub struct SourceStatus {
     /// Whether the source works.
     pub state: SourceState,
-    /// Method that the source uses at the moment, such as `events` or `sock_diag`.
+    /// The method that the source uses, or why it has none.
     #[serde(default)]
-    pub mode: String,
+    pub mode: SourceMode,
     /// Why the source does not work completely, and what to do about it. Empty if the state is `ok`.
     #[serde(default)]
     pub reason: String,
 }
 
 impl SourceStatus {
-    /// Mode of a source whose runtime is not installed or not started. This counts as a problem only if the process probe finds
-    /// containers of this runtime.
-    pub const ABSENT: &str = "absent";
-    /// Mode of a source that a flag has switched off.
-    pub const DISABLED: &str = "disabled";
-    /// Mode of a source that has not made its first attempt.
-    pub const STARTING: &str = "starting";
-
     /// Whether the source is off, and this is no problem.
     #[must_use]
     pub fn is_unused(&self) -> bool {
-        self.state != SourceState::Ok && [Self::ABSENT, Self::DISABLED].contains(&self.mode.as_str())
+        self.state != SourceState::Ok && matches!(self.mode, SourceMode::Absent | SourceMode::Disabled)
     }
 
     /// Whether the source is a container runtime that the host does not have.
     #[must_use]
     pub fn is_absent(&self) -> bool {
-        self.is_unused() && self.mode == Self::ABSENT
+        self.is_unused() && self.mode == SourceMode::Absent
     }
 
     /// Whether the source with this name is a container runtime.
@@ -970,7 +964,7 @@ impl SourceStatus {
     /// Whether the container runtime with this status responds. One that has just stopped responding is degraded, and has no mode.
     #[must_use]
     pub fn responds(&self) -> bool {
-        self.state == SourceState::Ok || (self.state == SourceState::Degraded && !self.mode.is_empty())
+        self.state == SourceState::Ok || (self.state == SourceState::Degraded && self.mode != SourceMode::None)
     }
 }
 

@@ -6,7 +6,9 @@ use insta::{assert_json_snapshot, assert_snapshot};
 use topology::cluster::ClusterWriter;
 use topology::cluster::aggregates::FetchedAddresses;
 use topology::describe::detail::{Detail, EdgeDetail, ViewEdges};
-use topology::model::fact::{Evidence, Fact, Flow, ProbeStatus, Protocol, RemoteName, SourceState, SourceStatus};
+use topology::model::fact::{
+    Evidence, Fact, Flow, ProbeStatus, Protocol, RemoteName, SourceMode, SourceState, SourceStatus,
+};
 use topology::model::graph::FactChange;
 use topology::model::metrics::{FlowMetrics, HostMetrics, MetricBlock};
 use topology::model::services::{RulePattern, ServiceRule};
@@ -264,7 +266,7 @@ fn the_clients_number_is_taken_if_its_host_counts_every_connection() {
             HostMetrics { at: NOW, probe_lost: vec![(ProbeStatus::EBPF.into(), lost)], ..HostMetrics::default() };
         writer.add_metrics(&peer("a"), [MetricBlock::Host(block)]);
         let source =
-            |state| (ProbeStatus::EBPF.into(), SourceStatus { state, mode: String::new(), reason: String::new() });
+            |state| (ProbeStatus::EBPF.into(), SourceStatus { state, mode: SourceMode::None, reason: String::new() });
         let status = ProbeStatus::of(state.map(source).into_iter().collect());
         writer.apply(&peer("a"), [FactChange::put(Fact::Status(status))]);
         let edge = edge(&writer.cluster(), ViewKind::Containers, &container("client"), &container("web"));

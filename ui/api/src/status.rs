@@ -4,8 +4,7 @@ use serde::{Deserialize, Serialize};
 use topology::HostId;
 use topology::StaleSince;
 use topology::Timestamp;
-use topology::model::fact::SourceState;
-use topology::model::fact::SourceStatus;
+use topology::model::fact::{SourceMode, SourceState, SourceStatus};
 use topology::model::rfc3339;
 use utoipa::ToSchema;
 
@@ -90,7 +89,8 @@ pub struct ProbeSource {
     /// Whether it works.
     pub state: SourceState,
     /// Its current method, such as `events`. A source that is off can be `absent`, `disabled` or `starting`.
-    pub mode: String,
+    #[schema(value_type = String)]
+    pub mode: SourceMode,
     /// Why it does not work completely, and what to do about it.
     pub reason: String,
     /// Percent of one CPU. `null` while this peer does not fetch the metrics of the host.

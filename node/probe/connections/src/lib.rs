@@ -53,7 +53,7 @@ use sources::ebpf::EbpfSource;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use topology::model::fact::{Fact, Namespace, SourceState, SourceStatus};
+use topology::model::fact::{Fact, Namespace, SourceMode, SourceState, SourceStatus};
 use topology::model::metrics::MetricBlock;
 use topology::{Netns, ProcessId, Timing};
 
@@ -278,7 +278,7 @@ impl ConnectionProbe {
             self.conntrack.poll_source(now.clock, &mut updates);
             let status = SourceStatus {
                 state: SourceState::Off,
-                mode: SourceStatus::STARTING.to_owned(),
+                mode: SourceMode::Starting,
                 reason: "not started yet: waits for the first list of processes".to_owned(),
             };
             return RoundReport { updates, status, other_threads_cpu_time: Duration::ZERO };
@@ -557,7 +557,7 @@ impl ConnectionProbe {
         // A server with many workers is normal, and none of its edges is missing. So the state does not change.
         reasons.extend(self.classifiers.omitted_owners());
         let mode = scans.namespaces.iter().map(|scan| scan.source).min().map_or("", netns::SocketSource::as_str);
-        SourceStatus { state, mode: mode.to_owned(), reason: reasons.join("; ") }
+        SourceStatus { state, mode: mode.into(), reason: reasons.join("; ") }
     }
 }
 

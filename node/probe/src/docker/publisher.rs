@@ -5,7 +5,7 @@ use std::sync::Arc;
 use probe_base::schedule::read_clocks;
 use probe_base::{ProbeUpdate, SourceId, UpdateSender};
 use tokio::sync::watch;
-use topology::model::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceMode, SourceState, SourceStatus};
 use topology::model::metrics::{ContainerMetrics, MetricBlock};
 
 use super::registry::ContainerRegistry;
@@ -45,8 +45,8 @@ impl DockerPublisher {
         }
         let source = self.source;
         match status.state {
-            SourceState::Ok => tracing::info!(%source, mode = status.mode, "the source works"),
-            _ if status.mode == SourceStatus::ABSENT => {
+            SourceState::Ok => tracing::info!(%source, mode = %status.mode, "the source works"),
+            _ if status.mode == SourceMode::Absent => {
                 tracing::info!(%source, reason = status.reason, "the source is off");
             }
             _ => {

@@ -248,14 +248,14 @@ async fn a_proxy_that_refuses_events_leads_to_polling() {
     fake.start();
     let mut probe = probe(&fake, quick());
     let source = probe.status(SourceState::Degraded).await;
-    assert!(source.mode == "polling" && source.reason.contains("(EVENTS=1)"), "{source:?}");
+    assert!(source.mode.as_str() == "polling" && source.reason.contains("(EVENTS=1)"), "{source:?}");
     probe.shows(&["a=a!"]).await;
     fake.put("b", "running");
     probe.shows(&["a=a!", "b=b!"]).await;
     assert_eq!(fake.count("inspect:a"), 1, "the connection is not lost");
 
     fake.refuse(&[]);
-    assert_eq!(probe.status(SourceState::Ok).await.mode, "events");
+    assert_eq!(probe.status(SourceState::Ok).await.mode.as_str(), "events");
     fake.rename("a", "new");
     fake.event("container", "rename", "a");
     probe.shows(&["a=new!", "b=b!"]).await;
@@ -286,7 +286,7 @@ async fn lists_describe_containers_that_the_daemon_does_not_inspect() {
         fake.start();
         let mut probe = probe(&fake, quick());
         let source = probe.status(SourceState::Degraded).await;
-        assert!(source.mode == "events" && source.reason.contains("`GET /containers/ID/json`"), "{source:?}");
+        assert!(source.mode.as_str() == "events" && source.reason.contains("`GET /containers/ID/json`"), "{source:?}");
         probe.shows(&["a?"]).await;
         fake.put("b", "running");
         fake.event("container", "start", "b");

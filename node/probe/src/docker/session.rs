@@ -365,7 +365,7 @@ impl<'a> DaemonSession<'a> {
         }
         let state = if reasons.is_empty() { SourceState::Ok } else { SourceState::Degraded };
         let mode = if self.events.problem().is_some() { "polling" } else { "events" };
-        SourceStatus { state, mode: mode.to_owned(), reason: reasons.join("; ") }
+        SourceStatus { state, mode: mode.into(), reason: reasons.join("; ") }
     }
 
     fn wake_at(&self) -> Instant {

@@ -12,7 +12,7 @@ use std::path::Path;
 use probe_base::SourceId;
 use probe_base::own_container::host_path;
 use topology::model::codec;
-use topology::model::fact::{Fact, SourceState, SourceStatus};
+use topology::model::fact::{Fact, SourceMode, SourceState, SourceStatus};
 
 /// Directory with the runtime directories of all users, by their ids (pam_systemd(8)).
 const USERS: &str = "/run/user";
@@ -50,7 +50,7 @@ pub(super) fn find() -> (Vec<SourceId>, Option<SourceId>) {
 /// The status of the first daemon that is left out.
 pub(super) fn too_many_users() -> SourceStatus {
     let reason = format!("too many users run containers: only the daemons of the first {USERS_MAX} are asked");
-    SourceStatus { state: SourceState::Off, mode: String::new(), reason }
+    SourceStatus { state: SourceState::Off, mode: SourceMode::None, reason }
 }
 
 /// Whether the user has a socket for this daemon. A link or the socket of somebody else does not count, because this peer would

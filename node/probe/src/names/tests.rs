@@ -124,7 +124,7 @@ fn the_status_says_what_works_and_what_does_not() {
         let (mut probe, shared) = probe();
         change(&shared);
         let status = probe.round(read_clocks(), &Arc::default(), askers).status;
-        assert_eq!((status.state, &*status.mode, &*status.reason), (state, mode, reason));
+        assert_eq!((status.state, status.mode.as_str(), &*status.reason), (state, mode, reason));
     }
 }
 

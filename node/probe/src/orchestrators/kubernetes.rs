@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 use kube::Client;
 use limits::Backoff;
 use probe_base::SourceId;
-use topology::model::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceMode, SourceState, SourceStatus};
 use topology::model::graph::HostGraph;
 use topology::model::workload::is_sandbox;
 use topology::{ClusterId, Timestamp};
@@ -100,12 +100,12 @@ impl Kubernetes {
             ));
         }
         let mode = match pods.state() {
-            ResourceState::Starting => SourceStatus::STARTING,
-            _ if self.watcher.is_none() => "pods of this node",
-            _ => "whole cluster",
+            ResourceState::Starting => SourceMode::Starting,
+            _ if self.watcher.is_none() => "pods of this node".into(),
+            _ => "whole cluster".into(),
         };
         let state = if reasons.is_empty() { SourceState::Ok } else { SourceState::Degraded };
-        SourceStatus { state, mode: mode.to_owned(), reason: reasons.join("; ") }
+        SourceStatus { state, mode, reason: reasons.join("; ") }
     }
 }
 
@@ -122,7 +122,7 @@ impl Orchestrator for Kubernetes {
             (Ok(session), Some(cluster)) => (session, cluster),
             (session, _) => {
                 let reason = session.as_ref().err().cloned().unwrap_or_default();
-                let status = Some(SourceStatus { state: SourceState::Off, mode: String::new(), reason });
+                let status = Some(SourceStatus { state: SourceState::Off, mode: SourceMode::None, reason });
                 return Report { status, member, ..Report::default() };
             }
         };

@@ -99,7 +99,7 @@ impl Swarm {
         let state = if reason.is_some() { SourceState::Degraded } else { SourceState::Ok };
         SourceStatus {
             state,
-            mode: if is_watcher { "whole cluster" } else { "standby" }.to_owned(),
+            mode: if is_watcher { "whole cluster" } else { "standby" }.into(),
             reason: reason.unwrap_or_default(),
         }
     }

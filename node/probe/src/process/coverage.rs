@@ -42,7 +42,7 @@ impl ProcessScanCoverage {
         .flatten()
         .collect();
         let state = if reasons.is_empty() { SourceState::Ok } else { SourceState::Degraded };
-        SourceStatus { state, mode: "procfs".to_owned(), reason: reasons.join("; ") }
+        SourceStatus { state, mode: "procfs".into(), reason: reasons.join("; ") }
     }
 
     fn too_many(self) -> Option<String> {

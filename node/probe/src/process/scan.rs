@@ -12,7 +12,7 @@ use probe_base::cgroup::{CgroupCreator, CgroupMembership, UnmeasuredContainers};
 use probe_base::process::cpu_clock::CpuClockReading;
 use probe_base::process::{ProcessStat, SHORT_PROCESS, host_netns, living_thread};
 use probe_base::schedule::ClockReading;
-use topology::model::fact::{Fact, SourceState, SourceStatus};
+use topology::model::fact::{Fact, SourceMode, SourceState, SourceStatus};
 use topology::model::metrics::{ContainerMetrics, ContainerSample, ProcessMetrics};
 use topology::{ContainerId, FactKey, Netns, ProcessId, Timestamp};
 
@@ -547,7 +547,7 @@ impl ProcessScanner {
             metrics: None,
             table: had_some.then(Arc::default),
             unmeasured: None,
-            status: SourceStatus { state: SourceState::Off, mode: String::new(), reason },
+            status: SourceStatus { state: SourceState::Off, mode: SourceMode::None, reason },
         }
     }
 }

@@ -189,7 +189,7 @@ mod needs_root {
         let ProbeUpdate::Status(probe::SourceId::Names, status) = timeout(WAIT_MAX, probe.next()).await.unwrap() else {
             panic!("a status");
         };
-        assert_eq!((status.state, &*status.mode), (SourceState::Ok, "answers and reverse look-ups"));
+        assert_eq!((status.state, status.mode.as_str()), (SourceState::Ok, "answers and reverse look-ups"));
         // The client asks again until a name is published, because the probe may need some time before it reads answers.
         let address: IpAddr = [192, 0, 2, 80].into();
         probe.want(&[host.door], &[address, FORGED.into()]);

@@ -10,7 +10,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use topology::HostId;
-use topology::model::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceMode, SourceState, SourceStatus};
 use topology::model::graph::HostGraph;
 
 use super::{Check, CheckStatus};
@@ -53,7 +53,7 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
             && let Some(update) = reports.recv().await
         {
             if let ProbeUpdate::Status(id, status) = update {
-                statuses.insert(id, Some(status).filter(|status| status.mode != SourceStatus::STARTING));
+                statuses.insert(id, Some(status).filter(|status| status.mode != SourceMode::Starting));
             }
         }
     };
@@ -61,7 +61,7 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
     drop(reports);
     tasks.end(crate::shared::STOP_TIMEOUT).await;
     let reason = format!("no response within {} s", PATIENCE.as_secs());
-    let silent = SourceStatus { state: SourceState::Off, mode: String::new(), reason };
+    let silent = SourceStatus { state: SourceState::Off, mode: SourceMode::None, reason };
     let named = statuses.into_iter().map(|(id, status)| (id.to_string(), status.unwrap_or_else(|| silent.clone())));
     Ok(check_statuses(&Vec::from_iter(named)))
 }
@@ -80,7 +80,7 @@ fn check_source(name: &str, status: &SourceStatus) -> Check {
         SourceState::Ok => CheckStatus::Ok,
         _ if status.is_unused() => CheckStatus::Unused,
         SourceState::Degraded | SourceState::Unknown => CheckStatus::Warning,
-        SourceState::Off if mode == SourceStatus::STARTING => CheckStatus::Warning,
+        SourceState::Off if *mode == SourceMode::Starting => CheckStatus::Warning,
         SourceState::Off => CheckStatus::Failed,
     };
     match (reason.as_str(), mode.as_str()) {

@@ -14,7 +14,7 @@ use jiff::Timestamp as LoginTime;
 use libp2p_identity::Keypair;
 use tokio::sync::watch;
 use topology::cluster::ClusterWriter;
-use topology::model::fact::{Container, Fact, Host, Process, SourceState, SourceStatus};
+use topology::model::fact::{Container, Fact, Host, Process, SourceMode, SourceState, SourceStatus};
 use topology::model::graph::FactChange;
 use topology::{Cluster, ContainerId, FactKey, HostId, ProcessId};
 
@@ -96,7 +96,7 @@ fn facts_that_do_not_fit_into_the_mesh_are_on_the_own_map_and_are_published_late
     // The peer record, the host and the status take three entries.
     let limits = ReplicaLimits { entries_per_origin_max: 11, ..ReplicaLimits::default() };
     let (mut hub, cluster) = hub(limits);
-    let ok = SourceStatus { state: SourceState::Ok, mode: String::new(), reason: String::new() };
+    let ok = SourceStatus { state: SourceState::Ok, mode: SourceMode::None, reason: String::new() };
     hub.local_facts.take(ProbeUpdate::Status(SourceId::Host, ok));
     hub.local_facts.take(host());
     let steps = [
@@ -134,8 +134,8 @@ fn a_new_run_joins_when_its_facts_are_complete_or_after_a_time_limit() {
     hub.awaits_first_facts = true;
     let mut privileged =
         crate::privileged::FactMerger::new(HostId::new("a").unwrap(), [SourceId::Docker, SourceId::Connections]);
-    let status = |source, mode: &str| {
-        let status = SourceStatus { state: SourceState::Off, mode: mode.to_owned(), reason: String::new() };
+    let status = |source, mode: SourceMode| {
+        let status = SourceStatus { state: SourceState::Off, mode, reason: String::new() };
         ProbeUpdate::Status(source, status)
     };
     let container = |source, digit: &str| {
@@ -144,10 +144,10 @@ fn a_new_run_joins_when_its_facts_are_complete_or_after_a_time_limit() {
     };
     let steps = [
         // columns: an update, whether the hub still waits
-        (status(SourceId::Docker, SourceStatus::ABSENT), true),
-        (status(SourceId::Connections, SourceStatus::STARTING), true),
+        (status(SourceId::Docker, SourceMode::Absent), true),
+        (status(SourceId::Connections, SourceMode::Starting), true),
         (container(SourceId::Process, "a"), true),
-        (status(SourceId::Connections, ""), true),
+        (status(SourceId::Connections, "".into()), true),
         (container(SourceId::Podman, "a"), false),
         (container(SourceId::Process, "b"), false),
     ];

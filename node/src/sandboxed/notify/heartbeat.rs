@@ -72,7 +72,7 @@ impl Heartbeat {
     async fn report(&self, result: Result<(), String>) -> Option<()> {
         let state = if result.is_ok() { SourceState::Ok } else { SourceState::Degraded };
         let mode = format!("every {} s", INTERVAL.as_secs());
-        let status = SourceStatus { state, mode, reason: result.err().unwrap_or_default() };
+        let status = SourceStatus { state, mode: mode.into(), reason: result.err().unwrap_or_default() };
         self.updates.send(ProbeUpdate::Status(SourceId::Heartbeat, status)).await.ok()
     }
 }
@@ -89,6 +89,8 @@ fn obstacle_in(status: &ProbeStatus, targets: impl Iterator<Item = SourceId>) ->
 
 #[cfg(test)]
 mod tests {
+    use topology::model::fact::SourceMode;
+
     use super::*;
 
     #[test]
@@ -105,7 +107,7 @@ mod tests {
         for (stopped, states, goes_on) in cases {
             let targets = || (0..).map(SourceId::Notify).take(states.len());
             let status =
-                |state: &SourceState| SourceStatus { state: *state, mode: String::new(), reason: String::new() };
+                |state: &SourceState| SourceStatus { state: *state, mode: SourceMode::None, reason: String::new() };
             let sources = targets().map(|target| target.to_string()).zip(states.iter().map(status)).collect();
             let stopped = stopped.iter().map(SourceId::to_string).collect();
             let status = ProbeStatus { sources, stopped, is_starting: false };

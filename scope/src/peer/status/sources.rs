@@ -54,7 +54,7 @@ fn row(source: &ProbeSource) -> [String; 4] {
     let lost = source.lost.filter(|lost| *lost > 0).map(|lost| format!("{} lost", count(lost, "event")));
     let figures: Vec<String> = cpu.into_iter().chain(lost).collect();
     let state = format!("{:?}", source.state).to_lowercase();
-    [printable_name(&source.name), state, printable_name(&source.mode), figures.join(", ")]
+    [printable_name(&source.name), state, printable_name(source.mode.as_str()), figures.join(", ")]
 }
 
 #[cfg(test)]

@@ -81,11 +81,7 @@ pub(super) fn sample() -> Vec<Fact> {
             is_starting: true,
             sources: [(
                 "docker".to_owned(),
-                SourceStatus {
-                    state: SourceState::Degraded,
-                    mode: "events".to_owned(),
-                    reason: "it is slow".to_owned(),
-                },
+                SourceStatus { state: SourceState::Degraded, mode: "events".into(), reason: "it is slow".to_owned() },
             )]
             .into(),
         }),

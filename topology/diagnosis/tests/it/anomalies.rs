@@ -1,6 +1,6 @@
 //! Traffic that ends, moves or breaks up after a deployment.
 
-use topology::model::fact::{Direction, ExitCause, Fact, ProbeStatus, SourceState, SourceStatus};
+use topology::model::fact::{Direction, ExitCause, Fact, ProbeStatus, SourceMode, SourceState, SourceStatus};
 use topology::model::metrics::RequestProtocol::Http;
 use topology::model::signal::Signal;
 
@@ -150,7 +150,7 @@ fn errors_that_cease_with_the_visitors_need_a_good_visit_or_a_start_at_either_en
         |shop| shop.serve_outside(API, fast(1, 0)),
         |shop| shop.deploy(DB),
         |shop| {
-            let off = SourceStatus { state: SourceState::Off, mode: String::new(), reason: String::new() };
+            let off = SourceStatus { state: SourceState::Off, mode: SourceMode::None, reason: String::new() };
             shop.put(API.0, Fact::Status(ProbeStatus::of([("requests".to_owned(), off)].into())));
             shop.open(WEB, Direction::Outgoing, API_AT);
         },

@@ -13,7 +13,7 @@ use diagnosis::{Basis, KindClass, Severity};
 use topology::FactKey;
 use topology::model::fact::{
     ChangeDetail, ContainerExit, ContainerHealth, ContainerState, Direction, ExitCause, Fact, Failure, Limit,
-    ProbeStatus, SourceState, SourceStatus,
+    ProbeStatus, SourceMode, SourceState, SourceStatus,
 };
 use topology::model::graph::FactChange;
 use topology::model::metrics::RequestCounts;
@@ -70,7 +70,7 @@ impl Shop {
     }
 
     fn set_docker(&mut self, host: &str, state: SourceState) {
-        let status = SourceStatus { state, mode: String::new(), reason: String::new() };
+        let status = SourceStatus { state, mode: SourceMode::None, reason: String::new() };
         self.put(host, Fact::Status(ProbeStatus::of([("docker".to_owned(), status)].into())));
     }
 

@@ -11,7 +11,7 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use topology::model::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceMode, SourceState, SourceStatus};
 
 use super::{ClockReading, ProbeSchedule, RoundScheduler, Watchdog, read_clocks, thread_cpu_time};
 use crate::{ProbeUpdate, SourceId, UpdateSender};
@@ -218,7 +218,7 @@ pub fn restart_after_panic(mut work: impl FnMut(), mut failed: impl FnMut(Instan
 /// of the probe. The facts of a container runtime stay, because its containers continue to run.
 fn failure_updates(schedule: ProbeSchedule, reason: &str) -> Vec<ProbeUpdate> {
     tracing::error!(probe = %schedule.name, reason, "probe failed");
-    let off = || SourceStatus { state: SourceState::Off, mode: String::new(), reason: reason.to_owned() };
+    let off = || SourceStatus { state: SourceState::Off, mode: SourceMode::None, reason: reason.to_owned() };
     let statuses = schedule.sources().map(|name| ProbeUpdate::Status(name, off()));
     let emptied = schedule.sources().filter(|name| !name.is_runtime());
     statuses.chain(emptied.map(|name| ProbeUpdate::Facts(name, BTreeMap::new()))).collect()
@@ -303,7 +303,7 @@ mod tests {
     }
 
     fn round_with(state: SourceState) -> RoundReport {
-        let status = SourceStatus { state, mode: String::new(), reason: String::new() };
+        let status = SourceStatus { state, mode: SourceMode::None, reason: String::new() };
         RoundReport {
             updates: vec![ProbeUpdate::Cost(SourceId::Host, 7)],
             status,

@@ -19,7 +19,7 @@ use probe_base::schedule::EarlyRoundTrigger;
 use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
-use topology::model::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceMode, SourceState};
 
 use super::ConntrackTable;
 use super::new_udp::NewUdpConversations;
@@ -32,7 +32,7 @@ pub struct ConntrackHealth {
     /// `Off` if conntrack cannot be followed. `Degraded` if entries may be missing.
     pub state: SourceState,
     /// How the thread learns of changes: "events" or "dumps". Empty if `state` is `Off`.
-    pub mode: &'static str,
+    pub mode: SourceMode,
     /// The problem and its solution. Contains no numbers that change, because each new text would be a new fact (invariant
     /// I3 in ARCHITECTURE.md).
     pub reason: String,
@@ -48,7 +48,7 @@ impl ConntrackHealth {
     /// State before the first attempt.
     fn at_start() -> Self {
         let state = SourceState::Off;
-        let mode = SourceStatus::STARTING;
+        let mode = SourceMode::Starting;
         let reason = "not started yet".to_owned();
         Self { state, mode, reason, losses: 0, resyncs: 0, cpu: Duration::ZERO }
     }
@@ -286,7 +286,7 @@ mod tests {
                 }
                 3 => {
                     let health = health.borrow().clone();
-                    assert_eq!((health.state, health.mode, health.losses), (SourceState::Off, "", 3));
+                    assert_eq!((health.state, health.mode.as_str(), health.losses), (SourceState::Off, "", 3));
                     assert!(health.reason.contains("crashed"), "{}", health.reason);
                     assert!(shared.table().is_empty());
                     shared.table().apply(flow(), Instant::now());

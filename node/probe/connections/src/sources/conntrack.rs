@@ -13,7 +13,7 @@ use probe_base::truncate::first;
 use probe_base::{ProbeUpdate, SourceId};
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
-use topology::model::fact::{Direction, Protocol, SourceState, SourceStatus};
+use topology::model::fact::{Direction, Protocol, SourceMode, SourceState, SourceStatus};
 
 use crate::conntrack;
 use crate::conntrack::{Balancers, ChainedTables, ConntrackEntry, ConntrackFollower};
@@ -114,20 +114,22 @@ impl ConntrackSource {
 
     /// Starts the source in the first call, and reports its state if it changed.
     pub(crate) fn poll_source(&mut self, now: Instant, updates: &mut Vec<ProbeUpdate>) {
-        let mut source =
-            SourceStatus { state: SourceState::Off, mode: SourceStatus::DISABLED.to_owned(), reason: String::new() };
+        let mut source = SourceStatus { state: SourceState::Off, mode: SourceMode::Disabled, reason: String::new() };
         if !self.is_wanted {
             source.reason = format!("switched off by --no-conntrack: {MISSING_WITHOUT_CONNTRACK}");
         } else if let Err(error) = self.start(now) {
-            source =
-                SourceStatus { mode: String::new(), reason: format!("{error}; {MISSING_WITHOUT_CONNTRACK}"), ..source };
+            source = SourceStatus {
+                mode: SourceMode::None,
+                reason: format!("{error}; {MISSING_WITHOUT_CONNTRACK}"),
+                ..source
+            };
         } else if let Some(follower) = &self.follower {
             let health = follower.health().borrow().clone();
             let missing =
                 if health.state == SourceState::Off { format!("; {MISSING_WITHOUT_CONNTRACK}") } else { String::new() };
             source = SourceStatus {
                 state: health.state,
-                mode: health.mode.to_owned(),
+                mode: health.mode.clone(),
                 reason: if health.reason.is_empty() { String::new() } else { format!("{}{missing}", health.reason) },
             };
             self.likely.report_limit(now, &mut source);
@@ -520,7 +522,7 @@ mod tests {
             let busy = kept.iter().filter(|(_, count)| *count == 2).count();
             assert_eq!((kept.len(), busy), (TRANSLATIONS_MAX, 10));
             let is_reported = |now| {
-                let mut status = SourceStatus { state: SourceState::Ok, mode: String::new(), reason: String::new() };
+                let mut status = SourceStatus { state: SourceState::Ok, mode: SourceMode::None, reason: String::new() };
                 index.report_limit(now, &mut status);
                 status.state == SourceState::Degraded && status.reason.contains("too many servers")
             };

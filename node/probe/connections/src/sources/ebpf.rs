@@ -10,7 +10,7 @@ use limits::Backoff;
 use parking_lot::Mutex;
 use probe_base::schedule::share;
 use probe_base::{ProbeUpdate, SourceId};
-use topology::model::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceMode, SourceState, SourceStatus};
 use topology::{Netns, ProcessId};
 
 use crate::ebpf::{ConnectAttempts, Drained, Tracer, TracerNews, Watcher};
@@ -119,20 +119,24 @@ impl EbpfSource {
         channels: &ConnectionProbeChannels,
         updates: &mut Vec<ProbeUpdate>,
     ) -> Vec<EndedConnections> {
-        let mut source = SourceStatus { state: SourceState::Ok, mode: "tp_btf".to_owned(), reason: String::new() };
+        let mut source = SourceStatus { state: SourceState::Ok, mode: "tp_btf".into(), reason: String::new() };
         if !self.is_wanted {
-            source = off(SourceStatus::DISABLED, format!("switched off by --no-ebpf: {MISSING_WITHOUT_EBPF}"));
+            source = off(SourceMode::Disabled, format!("switched off by --no-ebpf: {MISSING_WITHOUT_EBPF}"));
         } else if self.tracer.is_none() && self.backoff.is_due(now) {
             if let Err(reason) = self.load(now, channels) {
-                source = off("", format!("{reason}; {MISSING_WITHOUT_EBPF}"));
+                source = off(SourceMode::None, format!("{reason}; {MISSING_WITHOUT_EBPF}"));
             }
         } else if self.tracer.is_none() {
-            source = self.published_status.clone().unwrap_or_else(|| off("", MISSING_WITHOUT_EBPF.to_owned()));
+            source =
+                self.published_status.clone().unwrap_or_else(|| off(SourceMode::None, MISSING_WITHOUT_EBPF.to_owned()));
         }
         let mut ended = Vec::new();
         if self.tracer.as_ref().is_some_and(|(_, watcher)| watcher.has_ended()) {
             self.fail(now);
-            source = off("", format!("the thread that waits for its events has ended; {MISSING_WITHOUT_EBPF}"));
+            source = off(
+                SourceMode::None,
+                format!("the thread that waits for its events has ended; {MISSING_WITHOUT_EBPF}"),
+            );
         }
         if let Some((tracer, _)) = &mut self.tracer {
             match tracer.drain(&mut ended) {
@@ -145,7 +149,7 @@ impl EbpfSource {
                 }
                 Err(error) => {
                     self.fail(now);
-                    source = off("", format!("{error}; {MISSING_WITHOUT_EBPF}"));
+                    source = off(SourceMode::None, format!("{error}; {MISSING_WITHOUT_EBPF}"));
                 }
             }
         }
@@ -230,8 +234,8 @@ impl EbpfSource {
     }
 }
 
-fn off(mode: &str, reason: String) -> SourceStatus {
-    SourceStatus { state: SourceState::Off, mode: mode.to_owned(), reason }
+fn off(mode: SourceMode, reason: String) -> SourceStatus {
+    SourceStatus { state: SourceState::Off, mode, reason }
 }
 
 /// The problem with a list of socket holders. `response` says whether the list was complete, or contains the error.
@@ -278,7 +282,7 @@ mod tests {
             let mut ebpf_source = EbpfSource::new(Path::new("/proc"), true);
             ebpf_source.lost_at = lost.map(|_| start);
             ebpf_source.holders_problem = holders_problem(&response);
-            let mut source = SourceStatus { state: SourceState::Ok, mode: String::new(), reason: String::new() };
+            let mut source = SourceStatus { state: SourceState::Ok, mode: SourceMode::None, reason: String::new() };
             ebpf_source.degrade(start + Duration::from_secs(lost.unwrap_or(0)), &mut source);
             let state = if want.is_empty() { SourceState::Ok } else { SourceState::Degraded };
             assert_eq!(source.state, state, "{lost:?} {response:?}");

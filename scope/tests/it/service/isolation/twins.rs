@@ -15,7 +15,7 @@ use testkit::synthetic::process::{Service, TestTenant, view_login};
 use testkit::synthetic::{random, wait_for};
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{
-    Container, Fact, ProbeStatus, SourceState, SourceStatus, Symptom, SymptomEndpoint, SymptomKind,
+    Container, Fact, ProbeStatus, SourceMode, SourceState, SourceStatus, Symptom, SymptomEndpoint, SymptomKind,
 };
 use topology::model::graph::FactChange;
 use topology::{HostId, Timestamp};
@@ -144,7 +144,7 @@ pub(super) fn containers() -> impl Iterator<Item = Container> {
 }
 
 fn marked_content(shape: SyntheticHost, marker: u32) -> HostContent {
-    let source = SourceStatus { state: SourceState::Ok, mode: String::new(), reason: String::new() };
+    let source = SourceStatus { state: SourceState::Ok, mode: SourceMode::None, reason: String::new() };
     let status = ProbeStatus::of([(format!("source-{marker}"), source)].into());
     let mut facts = shape.facts();
     facts.iter_mut().for_each(|fact| mark(fact, marker));

@@ -10,8 +10,8 @@ use tempfile::TempDir;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
     Container, ContainerState, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener,
-    ListenerKey, Port, ProbeStatus, Process, Protocol, RemoteName, ResourceLimits, SettingHashes, SourceState,
-    SourceStatus,
+    ListenerKey, Port, ProbeStatus, Process, Protocol, RemoteName, ResourceLimits, SettingHashes, SourceMode,
+    SourceState, SourceStatus,
 };
 use topology::model::graph::FactChange;
 use topology::{ContainerId, FactKey, HostId, Netns, ProcessId, Timestamp};
@@ -186,7 +186,7 @@ impl Peer {
     pub(super) fn set_docker(&mut self, state: SourceState) {
         let sources = [("docker", state), ("connections", SourceState::Ok)];
         let status = |(name, state): (&str, _)| {
-            (name.into(), SourceStatus { state, mode: String::new(), reason: String::new() })
+            (name.into(), SourceStatus { state, mode: SourceMode::None, reason: String::new() })
         };
         self.put(Fact::Status(ProbeStatus::of(sources.map(status).into())));
     }

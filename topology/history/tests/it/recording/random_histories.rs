@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use proptest::sample::Index;
 use topology::demo::synthetic::SyntheticHost;
-use topology::model::fact::{Namespace, ProbeStatus, RemoteName, SourceState, SourceStatus};
+use topology::model::fact::{Namespace, ProbeStatus, RemoteName, SourceMode, SourceState, SourceStatus};
 use topology::model::services::{RulePattern, ServiceRule};
 use topology::{ClockOffset, Netns, Node, NodeId, View, ViewKind, ViewOptions};
 
@@ -96,7 +96,7 @@ fn some_facts(host: usize) -> Vec<Fact> {
         seen = if is_first { 1 } else { seen + 1 };
         seen <= if matches!(fact, Fact::Flow(_) | Fact::Process(_)) { 24 } else { 5 }
     });
-    let source = SourceStatus { state: SourceState::Off, mode: String::new(), reason: "no daemon".into() };
+    let source = SourceStatus { state: SourceState::Off, mode: SourceMode::None, reason: "no daemon".into() };
     let pattern = RulePattern::Suffix("example.com".into());
     let names = vec!["www.example.com".into()];
     facts.extend([

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use limits::{Rate, TokenBucket};
 use probe_base::schedule::thread_cpu_time;
 use tokio::sync::watch;
-use topology::model::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceMode, SourceState};
 
 use super::schedule::{ConntrackDumpSchedule, POLL_EVERY, REPAIR_EVERY};
 use super::{ConntrackHealth, SharedConntrackTable};
@@ -240,8 +240,8 @@ impl<'a> ConntrackSession<'a> {
     /// Reports the health, and logs it if the state, the mode or the reason changed.
     fn report(&mut self, state: SourceState, mode: &'static str, reason: String) {
         let last = self.health_sender.borrow();
-        let is_first = last.mode == SourceStatus::STARTING;
-        let is_other = (last.state, last.mode, &last.reason) != (state, mode, &reason);
+        let is_first = last.mode == SourceMode::Starting;
+        let is_other = (last.state, &last.mode, &last.reason) != (state, &mode.into(), &reason);
         let is_same = !is_other && (last.losses, last.resyncs) == (self.losses, self.resyncs);
         drop(last);
         self.is_behind = is_same && self.reported_at.is_some_and(|at| at.elapsed() < REPORT_EVERY);
@@ -257,7 +257,7 @@ impl<'a> ConntrackSession<'a> {
         let losses = self.losses;
         let resyncs = self.resyncs;
         let cpu = thread_cpu_time();
-        self.health_sender.send_replace(ConntrackHealth { state, mode, reason, losses, resyncs, cpu });
+        self.health_sender.send_replace(ConntrackHealth { state, mode: mode.into(), reason, losses, resyncs, cpu });
         if is_first {
             self.shared.nudge.trigger_early_round();
         }

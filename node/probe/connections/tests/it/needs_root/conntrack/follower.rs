@@ -68,7 +68,7 @@ async fn the_table_follows_events() {
     let world = TestNetwork::new();
     let following = Following::start(&world.gateway, proc());
     let health = following.until(|health| health.state == SourceState::Ok).await;
-    assert_eq!((health.mode, health.reason.as_str(), health.losses, health.resyncs), ("events", "", 0, 1));
+    assert_eq!((health.mode.as_str(), health.reason.as_str(), health.losses, health.resyncs), ("events", "", 0, 1));
     let _kept = traffic(&world);
     // The follower publishes its health after it has applied events, so `until` can also wait for changes of the table.
     following.until(|_| following.follower.table().len() == 8).await;
@@ -110,7 +110,7 @@ async fn lost_events_are_counted_and_a_dump_corrects_the_table() {
         });
     }
     let health = following.until(|health| health.losses > 0 && health.resyncs > 1).await;
-    assert_eq!((health.state, health.mode), (SourceState::Degraded, "events"));
+    assert_eq!((health.state, health.mode.as_str()), (SourceState::Degraded, "events"));
     assert!(health.reason.contains("faster than"), "{}", health.reason);
     following.until(|_| following.follower.table().len() == usize::from(FLOWS)).await;
     following.stop().await;
@@ -124,14 +124,14 @@ async fn a_flood_of_new_flows_makes_the_follower_use_dumps() {
     following.until(|health| health.state == SourceState::Ok).await;
     let health = following.follower.health();
     world.client.run(move || {
-        for source in (40000..40200).take_while(|_| health.borrow().mode == "events") {
+        for source in (40000..40200).take_while(|_| health.borrow().mode.as_str() == "events") {
             let socket = std::net::UdpSocket::bind(("10.40.0.2", source)).expect("the port is free");
             for port in 1..=1000 {
                 socket.send_to(b"?", ("10.41.0.2", port)).expect("there is a route");
             }
         }
     });
-    let health = following.until(|health| health.mode == "dumps").await;
+    let health = following.until(|health| health.mode.as_str() == "dumps").await;
     assert!(health.reason.starts_with("too many new connections"), "{}", health.reason);
     flush(&world);
     following.stop().await;
@@ -151,7 +151,7 @@ async fn untranslated_connections_count_for_the_budget_by_their_samples() {
             assert_eq!(connect(&socket, &addr("10.41.0.2:9")), Err(Errno::CONNREFUSED));
         }
     });
-    following.until(|health| health.mode == "dumps").await;
+    following.until(|health| health.mode.as_str() == "dumps").await;
     following.stop().await;
 }
 
@@ -165,12 +165,12 @@ async fn without_events_the_follower_uses_dumps_and_reports_it() {
     set_events("0");
     let _kept = traffic(&world);
     let following = Following::start(&world.gateway, proc());
-    let health = following.until(|health| health.mode == "dumps").await;
+    let health = following.until(|health| health.mode.as_str() == "dumps").await;
     assert_eq!(health.state, SourceState::Degraded);
     assert!(health.reason.contains("nf_conntrack_events"), "{}", health.reason);
     assert_eq!(lines(following.follower.table().entries()), expected());
     set_events("2");
-    following.until(|health| health.mode == "events" && health.state == SourceState::Ok).await;
+    following.until(|health| health.mode.as_str() == "events" && health.state == SourceState::Ok).await;
     following.stop().await;
 }
 
@@ -181,7 +181,7 @@ async fn a_kernel_without_conntrack_is_reported_and_checked_again() {
     let world = TestNetwork::new();
     let following = Following::start(&world.gateway, empty.path().to_owned());
     let health = following.until(|health| health.reason.contains("nf_conntrack module")).await;
-    assert_eq!((health.state, health.mode), (SourceState::Off, ""));
+    assert_eq!((health.state, health.mode.as_str()), (SourceState::Off, ""));
     let settings = empty.path().join("sys/net/netfilter");
     std::fs::create_dir_all(&settings).expect("a directory of ours");
     for (name, value) in [("nf_conntrack_events", "2"), ("nf_conntrack_count", "0")] {
