@@ -30,7 +30,7 @@ const BYTES_PER_OLD_BYTE: i64 = 3;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Priority {
     /// A small, regular change that contains its own time. It never waits here, but relays may send it together with other changes.
-    Punctual,
+    Periodic,
     /// People wait for the change. It is sent at once if the budget is not used up.
     Urgent(u8),
     /// A small change that corrects the maps of other hosts. It travels together with others, but it may use the whole budget.
@@ -99,8 +99,8 @@ impl PublishQueue {
 
     /// An empty queue with a budget of its own, for the objects of a cluster that this host watches for all others.
     #[must_use]
-    pub fn of_watcher(limits: ReplicaLimits, now: Time) -> PublishQueue {
-        PublishQueue { budget: Budget::of_watcher(now), ..PublishQueue::new(limits, now) }
+    pub fn for_cluster_objects(limits: ReplicaLimits, now: Time) -> PublishQueue {
+        PublishQueue { budget: Budget::for_cluster_objects(now), ..PublishQueue::new(limits, now) }
     }
 
     /// The same queue on a host that has used up its whole budget at `now`.

@@ -70,7 +70,7 @@ fn parse_change(line: &str) -> Option<RecordedChange> {
     let at = Duration::from_millis(fields.next()?.parse().ok()?);
     let key = fields.next()?.parse().ok()?;
     let priority = match fields.next()? {
-        "Punctual" => Priority::Punctual,
+        "Periodic" => Priority::Periodic,
         "Correction" => Priority::Correction,
         "Lazy" => Priority::Lazy,
         urgent => Priority::Urgent(urgent.strip_prefix("Urgent(")?.strip_suffix(')')?.parse().ok()?),

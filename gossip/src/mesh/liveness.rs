@@ -3,18 +3,18 @@
 //! A mesh without failures is almost silent. Each step below costs more than the previous one, and starts only if the
 //! previous one has failed.
 //!
-//! 1. **Keep-alives.** Each peer sends a frame every two seconds to one neighbour, its **watcher**. The watcher is the next
-//!    peer on the first ring. So each side of a partition contains a watcher that misses its keep-alives.
+//! 1. **Keep-alives.** Each peer sends a frame every two seconds to one neighbour, its **monitor**. The monitor is the next
+//!    peer on the first ring. So each side of a partition contains a monitor that misses its keep-alives.
 //! 2. **Reports.** If a keep-alive is late or a link breaks, the neighbour reports the peer as **lost** to all peers. A
 //!    peer that is alive responds with a new [`Heartbeat`](crate::wire::signing::Heartbeat), which only this peer can create.
 //!    Without a response, the peer is suspect after a second.
-//! 3. **Roll call.** A peer that does not respond may not be the only one: its own watcher may have failed too, or the network
+//! 3. **Roll call.** A peer that does not respond may not be the only one: its own monitor may have failed too, or the network
 //!    may be split. So all peers send a heartbeat, and each peer reports those whose heartbeat it misses. It does so only if it
 //!    knows of a new loss itself. So a late or false roll call causes no reports.
 //!
 //! ```text
 //!  0 s          2.5 s        3 s          3.5 s       3.8 s             4.8 s
-//!  last         watcher      roll call    peer is     further silent    these peers
+//!  last         monitor      roll call    peer is     further silent    these peers
 //!  keep-alive   reports it                suspect     peers reported    are suspect
 //! ```
 //!
@@ -22,7 +22,7 @@
 //! starts a roll call or suspects another, see [`local_health`]. And after many peers have returned at once, a lost peer has
 //! ten seconds more.
 //!
-//! In addition, a peer sends a heartbeat if it has published nothing for [`BEAT_EVERY`]. So a malicious watcher can delay the
+//! In addition, a peer sends a heartbeat if it has published nothing for [`BEAT_EVERY`]. So a malicious monitor can delay the
 //! detection, but not prevent it.
 //!
 //! This describes members. A star needs fewer steps, see [`verdicts`].
@@ -44,7 +44,7 @@ use crate::OriginId;
 use crate::wire::peer_record::PeerRecord;
 use crate::wire::signing::Heartbeat;
 
-pub(super) use messages::{Evidence, choose_watchers, send_keep_alives};
+pub(super) use messages::{Evidence, choose_monitors, send_keep_alives};
 
 use crate::mesh::state::keep_alive::{CONGESTED_FRAME_BYTES, Deadlines, KEEP_ALIVE_EVERY};
 use failure_detector::{DetectorEvent, FailureDetector};

@@ -78,7 +78,7 @@ impl Mesh {
             && cx.peers.others().all(|(ix, _)| self.liveness.life(ix) == PeerLiveness::Live)
     }
 
-    /// Closes unnecessary links, chooses the watcher, and dials missing neighbours. In a star, only closes links without a
+    /// Closes unnecessary links, chooses the monitor, and dials missing neighbours. In a star, only closes links without a
     /// hello.
     fn look_after_neighbours(&mut self) {
         for ix in neighbours::without_hello(&self.cx) {
@@ -92,7 +92,7 @@ impl Mesh {
         for ix in self.neighbours.review_links(&mut self.cx) {
             self.hang_up(ix, DisconnectReason::Unwanted);
         }
-        liveness::choose_watchers(&mut self.cx, self.neighbours.successor());
+        liveness::choose_monitors(&mut self.cx, self.neighbours.successor());
         self.neighbours.dial_missing(&mut self.cx, |ix| self.liveness.life(ix));
     }
 }

@@ -61,7 +61,7 @@ impl Budget {
     }
 
     /// A budget for the objects of a cluster.
-    pub(super) fn of_watcher(now: Time) -> Budget {
+    pub(super) fn for_cluster_objects(now: Time) -> Budget {
         Budget { fixed_rate: Some(WATCHER_RATE), ..Budget::new(now) }
     }
 
@@ -85,7 +85,7 @@ impl Budget {
         // One more millisecond allows for a timer that rounds down.
         let filled = holds_at.filter(|at| *at > self.now).map_or(self.now, |at| at + Duration::from_millis(1));
         match priority {
-            Priority::Punctual | Priority::Urgent(_) => filled,
+            Priority::Periodic | Priority::Urgent(_) => filled,
             Priority::Correction | Priority::Lazy => filled.max(self.lazy_at),
         }
     }
@@ -110,7 +110,7 @@ impl Budget {
     fn reserve(&self, priority: Priority) -> Option<u64> {
         match priority {
             _ if self.is_free() => None,
-            Priority::Punctual => None,
+            Priority::Periodic => None,
             Priority::Urgent(_) | Priority::Correction => Some(0),
             Priority::Lazy => Some(RESERVE_BYTES),
         }
@@ -171,7 +171,7 @@ mod tests {
     fn only_lazy_changes_wait_until_an_empty_bucket_has_its_reserve_again() {
         let mut budget = Budget::used(START);
         budget.refill(START, 10);
-        let priorities = [Priority::Punctual, Priority::Urgent(0), Priority::Correction, Priority::Lazy];
+        let priorities = [Priority::Periodic, Priority::Urgent(0), Priority::Correction, Priority::Lazy];
         assert_eq!(priorities.map(|priority| (budget.due(priority) - START).as_secs()), [0, 3, 3, 56]);
     }
 

@@ -236,7 +236,7 @@ fn a_peer_at_rest_sends_less_than_a_frame_per_second() {
 fn peers_that_fall_silent_together_are_suspect_within_five_seconds() {
     let mut world = World::new(6);
     world.pass(Duration::from_millis(4010));
-    // The links stay open. At least two of the silent peers have a watcher that is silent too.
+    // The links stay open. At least two of the silent peers have a monitor that is silent too.
     world.peers.truncate(2);
     world.pass(Duration::from_secs(5));
     assert_eq!([0, 1].map(|at| world.peers[at].mesh.live_peers()), [2, 2]);

@@ -152,7 +152,7 @@ impl Hub {
             time: MeshTime::start(),
             publisher: Publisher::new(
                 PublishQueue::new(mesh.limits(), MESH_TIME_AT_START),
-                PublishQueue::of_watcher(mesh.limits(), MESH_TIME_AT_START),
+                PublishQueue::for_cluster_objects(mesh.limits(), MESH_TIME_AT_START),
             ),
             mesh,
             links,

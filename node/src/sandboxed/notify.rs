@@ -242,7 +242,7 @@ impl Notifier {
             kind: self.target.kind().to_owned(),
             is_failing: self.delivery.failure.is_some() || last_message.as_ref().is_some_and(|it| it.error.is_some()),
             last_message,
-            proof: self.target.proof(&self.own),
+            url_proof: self.target.proof(&self.own),
             candidacy: self.offer().published(),
             page: self.page.clone(),
         }

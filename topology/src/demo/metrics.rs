@@ -6,8 +6,8 @@ use super::{DemoHost, HOST_PROGRAMS, STEP, Setup, scramble};
 use crate::model::fact::{Direction, Flow};
 use crate::model::id::Timestamp;
 use crate::model::metrics::{
-    ByteRate, ContainerMetrics, ContainerSample, DiskMetrics, FlowMetrics, Histogram, HostMetrics, IoRates,
-    MetricBlock, ProcessMetrics, RequestCounts, RequestProtocol, RequestRates, RequestSample,
+    ContainerMetrics, ContainerSample, DiskMetrics, FlowMetrics, Histogram, HostMetrics, IoRates, MetricBlock,
+    ProcessMetrics, Quantized, RequestCounts, RequestProtocol, RequestRates, RequestSample,
 };
 
 /// Number of steps in which a value rises or falls.
@@ -54,7 +54,7 @@ impl<'a> Load<'a> {
         let buffers_kib = if container.service.cpu == 0 { 0 } else { memory_kib / 20 };
         let cpu = vary(container.service.cpu.into(), subject, step);
         // Traffic and disk IO follow the CPU usage.
-        let rate = |bytes: u64, part| ByteRate::new(vary(cpu * bytes, scramble(&[subject, part]), step));
+        let rate = |bytes: u64, part| Quantized::new(vary(cpu * bytes, scramble(&[subject, part]), step));
         let (read, written) = if container.service.memory_mib >= STORE_MEMORY_MIB { (1500, 4000) } else { (0, 20) };
         Self {
             container,
@@ -124,11 +124,11 @@ impl DemoHost {
             load1: cpu * 8 / 100,
             disks: DiskMetrics {
                 used: Some(2500 + (self.number + 1) * 2731 % 5500),
-                read: ByteRate::new(u64::from(cpu) * 300),
-                written: ByteRate::new(u64::from(cpu) * 900),
+                read: Quantized::new(u64::from(cpu) * 300),
+                written: Quantized::new(u64::from(cpu) * 900),
             },
             swap_kib: Some([180_000, 4 << 20]),
-            network: [700, 1900].map(|factor| ByteRate::new(u64::from(cpu) * factor)),
+            network: [700, 1900].map(|factor| Quantized::new(u64::from(cpu) * factor)),
             temperatures: vec![("coretemp".into(), 42 + (cpu / 200) as u8), ("nvme".into(), 37)],
             ..HostMetrics::default()
         };

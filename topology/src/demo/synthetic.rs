@@ -9,7 +9,7 @@ use crate::model::fact::{
 };
 use crate::model::graph::FactChange;
 use crate::model::id::{ContainerId, HostId, ImageId, Netns, ProcessId, Timestamp};
-use crate::model::metrics::{ByteRate, ContainerMetrics, FlowMetrics, HostMetrics, MetricBlock, ProcessMetrics};
+use crate::model::metrics::{ContainerMetrics, FlowMetrics, HostMetrics, MetricBlock, ProcessMetrics, Quantized};
 
 /// Number of facts of one host, without metrics and status.
 pub const FACTS_PER_HOST: usize = 511;
@@ -143,7 +143,7 @@ impl SyntheticHost {
         // One container in `among` transfers something.
         let rates = |among: u32, bytes: u32| {
             let rate = |number: u32| if number.is_multiple_of(among) { bytes * (number + seconds) } else { 0 };
-            containers.clone().map(|number| ByteRate::new(rate(number).into())).collect()
+            containers.clone().map(|number| Quantized::new(rate(number).into())).collect()
         };
         vec![
             MetricBlock::Host(HostMetrics {

@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 
 use crate::cluster::{Cluster, HostEntry};
 use crate::model::id::Timestamp;
-use crate::model::metrics::{ByteRate, MetricHistory, MetricSummary, RequestRates, TimedValue};
+use crate::model::metrics::{MetricHistory, MetricSummary, Quantized, RequestRates, TimedValue};
 use crate::model::rfc3339;
 use crate::view::node::NodeSubject;
 use crate::view::{ViewKind, ViewMembers};
@@ -239,8 +239,9 @@ pub(crate) fn rows(subject: &NodeSubject, cluster: &Cluster, keep: SampleSelecti
 
 /// The metrics of the requests of an edge. The oldest sample is first.
 pub(crate) fn of_requests(samples: &[TimedValue<RequestRates>]) -> Vec<MetricRow> {
-    let columns: [fn(&RequestRates) -> ByteRate; 3] = [|rates| rates.rate, |rates| rates.errors, |rates| rates.latency];
-    let row = |(metric, column): (&Metric, fn(&RequestRates) -> ByteRate)| {
+    let columns: [fn(&RequestRates) -> Quantized; 3] =
+        [|rates| rates.rate, |rates| rates.errors, |rates| rates.latency];
+    let row = |(metric, column): (&Metric, fn(&RequestRates) -> Quantized)| {
         let values = known_rates(samples.iter().map(|(at, rates)| (*at, column(rates))));
         metric.series(values, SampleSelection::All).row(metric, None)
     };
@@ -327,9 +328,9 @@ impl Metric {
 
 /// Empty if the newest rate is unknown, because older samples must not stand in for it.
 fn known_rates(
-    mut samples: impl DoubleEndedIterator<Item = TimedValue<ByteRate>>,
+    mut samples: impl DoubleEndedIterator<Item = TimedValue<Quantized>>,
 ) -> impl DoubleEndedIterator<Item = TimedValue<u64>> {
-    let known = |(at, rate): TimedValue<ByteRate>| Some((at, rate.bytes_per_second()?));
+    let known = |(at, rate): TimedValue<Quantized>| Some((at, rate.value()?));
     let newest = samples.next_back().and_then(known);
     newest.map(|newest| samples.filter_map(known).chain([newest])).into_iter().flatten()
 }

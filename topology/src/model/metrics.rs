@@ -7,10 +7,10 @@
 //!
 //! Columns of ascending numbers are encoded as differences. This saves a quarter of the compressed size on a busy host.
 
-mod byte_rate;
 mod containers;
 mod flows;
 mod limits;
+mod quantized;
 mod request_errors;
 mod requests;
 mod top;
@@ -21,11 +21,11 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::model::id::{ContainerId, Timestamp};
-pub use byte_rate::ByteRate;
 pub use containers::{ContainerMetrics, ContainerSample, IoRates, RequestRates};
 pub(crate) use flows::KnownCounters;
 pub use flows::{COUNTERS, CounterName, Counters, FlowMetrics, FlowSample};
 pub use limits::LimitUsage;
+pub use quantized::Quantized;
 pub use request_errors::{ErrorCode, RequestDetails};
 pub use requests::{Histogram, RequestCounts, RequestMetrics, RequestProtocol, RequestSample};
 pub use top::{TOP_ROWS, TopMetrics};
@@ -103,7 +103,7 @@ pub struct HostMetrics {
     /// The used and the total swap space, in KiB. `None` if it has none.
     pub swap_kib: Option<[u64; 2]>,
     /// The received and the sent traffic of its network cards.
-    pub network: [ByteRate; 2],
+    pub network: [Quantized; 2],
     /// The hottest sensor of each chip, in degrees Celsius.
     pub temperatures: Vec<(String, u8)>,
     /// CPU usage of each source of the probe, in hundredths of a percent of one CPU.
@@ -120,9 +120,9 @@ pub struct DiskMetrics {
     /// The used space of its fullest file system, in hundredths of a percent. `None` if it is unknown.
     pub used: Option<u32>,
     /// Reads from all block devices.
-    pub read: ByteRate,
+    pub read: Quantized,
     /// Writes to them.
-    pub written: ByteRate,
+    pub written: Quantized,
 }
 
 impl HostMetrics {

@@ -6,7 +6,7 @@ use topology::cluster::ClusterWriter;
 use topology::describe::summary::Summary;
 use topology::model::fact::{Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Fact, Mount};
 use topology::model::graph::FactChange;
-use topology::model::metrics::{ByteRate, ContainerMetrics, ContainerSample, IoRates, MetricBlock};
+use topology::model::metrics::{ContainerMetrics, ContainerSample, IoRates, MetricBlock, Quantized};
 use topology::search::{Search, SearchResult, completions};
 use topology::{Cluster, HostLiveness, Timestamp, View, ViewKind, ViewOptions};
 
@@ -64,7 +64,7 @@ fn shop() -> Cluster {
         mounts: vec![Mount { target: "/data".into(), source: "cache-data".into(), ..Mount::default() }],
         ..container("cache")
     };
-    let rates = |input, output| IoRates { input: ByteRate::new(input), output: ByteRate::new(output) };
+    let rates = |input, output| IoRates { input: Quantized::new(input), output: Quantized::new(output) };
     let of_web = ContainerSample {
         cpu: 7_500,
         memory_kib: 2_097_152,

@@ -14,7 +14,7 @@ use crate::server::response_limit::limited;
 /// The queries to all hosts. Other peers may not use them.
 pub(crate) fn routes(api: &Arc<QueryApi>) -> OpenApiRouter {
     let queries = OpenApiRouter::new().routes(routes!(super::changes)).route_layer(from_fn(refuse_peers));
-    // The number of these streams has its own limit.
+    // Event streams have their own concurrency limit.
     let events =
         OpenApiRouter::new().routes(routes!(events::events)).route_layer(from_fn(refuse_peers)).with_state(api.clone());
     limited(queries.with_state(api.clone()), &api.server).merge(events).route_layer(CompressionLayer::new())

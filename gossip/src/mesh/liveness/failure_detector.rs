@@ -191,7 +191,7 @@ impl FailureDetector {
         self.row(ix).last_seen
     }
 
-    /// When a silent peer has probably stopped. Its last sign of life can be much older, because only its watcher gets keep-alives.
+    /// When a silent peer has probably stopped. Its last sign of life can be much older, because only its monitor gets keep-alives.
     pub(super) fn stopped_at(&self, ix: PeerIndex) -> Time {
         let row = self.row(ix);
         let reported_at = row.loss.map(|loss| loss.since).filter(|since| *since < row.overdue_at());

@@ -166,11 +166,11 @@ impl Liveness {
 }
 
 /// Asks `next`, the next peer on the first ring, to watch this peer. While there is no link to it, all neighbours watch.
-pub(in crate::mesh) fn choose_watchers(cx: &mut Context, next: Option<PeerIndex>) {
+pub(in crate::mesh) fn choose_monitors(cx: &mut Context, next: Option<PeerIndex>) {
     let next = next.filter(|next| cx.links.contains_key(next));
     for (&ix, link) in cx.links.iter_mut() {
         let watch = next.is_none_or(|next| next == ix);
-        if std::mem::replace(&mut link.keep_alive.is_watcher, watch) != watch {
+        if std::mem::replace(&mut link.keep_alive.is_monitor, watch) != watch {
             link.control.push(Message::KeepAlive { watch });
             cx.ready.insert(ix);
         }
@@ -180,7 +180,7 @@ pub(in crate::mesh) fn choose_watchers(cx: &mut Context, next: Option<PeerIndex>
 pub(in crate::mesh) fn send_keep_alives(cx: &mut Context) {
     for (&ix, link) in cx.links.iter_mut() {
         if link.keep_alive.is_due(cx.now) && link.control.is_empty() {
-            link.control.push(Message::KeepAlive { watch: link.keep_alive.is_watcher });
+            link.control.push(Message::KeepAlive { watch: link.keep_alive.is_monitor });
             cx.ready.insert(ix);
         }
     }

@@ -7,7 +7,7 @@ use crate::mesh::roles::Counterpart;
 use crate::mesh::state::peer_index::PeerIndex;
 use crate::mesh::{LINK_IDLE_MAX, Time};
 
-/// Interval of the keep-alives to the watcher.
+/// Interval of the keep-alives to the monitor.
 pub(in crate::mesh) const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(2);
 
 /// Tolerance for a late keep-alive. TCP needs 200 ms to repeat a lost packet.
@@ -20,7 +20,7 @@ pub(in crate::mesh) const CONGESTED_FRAME_BYTES: usize = 32 * 1024;
 #[derive(Debug)]
 pub(in crate::mesh) struct KeepAlive {
     /// Whether the neighbour watches this peer.
-    pub(in crate::mesh) is_watcher: bool,
+    pub(in crate::mesh) is_monitor: bool,
     /// Whether this peer watches the neighbour.
     pub(in crate::mesh) is_watched: bool,
     sent_at: Time,
@@ -33,10 +33,10 @@ pub(in crate::mesh) struct KeepAlive {
 }
 
 impl KeepAlive {
-    /// In a star, the service watches the publishers, and the viewers watch the service. Members choose their watchers later.
+    /// In a star, the service watches the publishers, and the viewers watch the service. Members choose their monitors later.
     pub(in crate::mesh) fn for_link(now: Time, counterpart: Counterpart) -> KeepAlive {
         KeepAlive {
-            is_watcher: matches!(counterpart, Counterpart::ServiceOfPublisher | Counterpart::Viewer),
+            is_monitor: matches!(counterpart, Counterpart::ServiceOfPublisher | Counterpart::Viewer),
             is_watched: matches!(counterpart, Counterpart::Publisher | Counterpart::ServiceOfViewer),
             ..KeepAlive::new(now)
         }
@@ -44,7 +44,7 @@ impl KeepAlive {
 
     fn new(now: Time) -> KeepAlive {
         KeepAlive {
-            is_watcher: false,
+            is_monitor: false,
             is_watched: false,
             sent_at: now,
             received_at: Some(now),
@@ -80,7 +80,7 @@ impl KeepAlive {
 
     /// Whether to send a keep-alive now. The caller asks every [`KEEP_ALIVE_EVERY`].
     pub(in crate::mesh) fn is_due(&self, now: Time) -> bool {
-        self.is_watcher || now + KEEP_ALIVE_EVERY > self.sent_at + LINK_IDLE_MAX + TOLERANCE
+        self.is_monitor || now + KEEP_ALIVE_EVERY > self.sent_at + LINK_IDLE_MAX + TOLERANCE
     }
 
     /// When the neighbour's next frame is late. `None` if this peer expects no frame.
@@ -130,9 +130,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_watcher_gets_frequent_keep_alives() {
-        for (is_watcher, want) in [(true, vec![2, 4, 6, 8, 10, 12, 14, 16, 18, 20]), (false, vec![10, 20])] {
-            let mut link = KeepAlive { is_watcher, ..KeepAlive::new(Time::ZERO) };
+    fn only_the_monitor_gets_frequent_keep_alives() {
+        for (is_monitor, want) in [(true, vec![2, 4, 6, 8, 10, 12, 14, 16, 18, 20]), (false, vec![10, 20])] {
+            let mut link = KeepAlive { is_monitor, ..KeepAlive::new(Time::ZERO) };
             let mut sent = Vec::new();
             for now in (1..=10).map(|round| KEEP_ALIVE_EVERY * round) {
                 if link.is_due(now) {

@@ -7,7 +7,7 @@ use super::neighbour_link::NeighbourLink;
 use super::peer_index::PeerIndex;
 use crate::mesh::roles::Counterpart;
 
-/// The links, by the row of their neighbour. A service has thousands of links to publishers, and each carries one origin.
+/// The links, by the `PeerIndex` of their neighbour. A service has thousands of links to publishers, and each carries one origin.
 /// They are stored apart, so that the work for one origin does not grow with their number.
 ///
 /// The links are boxed, because a map allocates room for eleven values at once.

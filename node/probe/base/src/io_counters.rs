@@ -5,7 +5,7 @@ mod disks;
 use std::ops::Add;
 use std::time::Instant;
 
-use topology::model::metrics::{ByteRate, IoRates};
+use topology::model::metrics::{IoRates, Quantized};
 
 pub use disks::{BlockDevice, DiskLayers, parse_blkio, parse_diskstats, parse_io_stat};
 
@@ -75,7 +75,7 @@ impl<Source: Copy + PartialEq> IoMeter<Source> {
             Some(((then, old_source, old), (source, new))) if old_source == source && then < now => {
                 let rate = |old: u64, new: u64| {
                     let rate = u128::from(new.saturating_sub(old)) * 1_000_000_000 / (now - then).as_nanos();
-                    ByteRate::new(u64::try_from(rate).unwrap_or(u64::MAX))
+                    Quantized::new(u64::try_from(rate).unwrap_or(u64::MAX))
                 };
                 IoRates { input: rate(old.input, new.input), output: rate(old.output, new.output) }
             }
@@ -134,7 +134,7 @@ mod tests {
             let reading = reading.map(|(source, input)| (source, IoCounters { input, output: 7 }));
             meter.record(start + Duration::from_secs(second), reading);
             let IoRates { input, output } = meter.rates();
-            assert_eq!((input.bytes_per_second(), output.bytes_per_second()), (want, want.map(|_| 0)), "{case}");
+            assert_eq!((input.value(), output.value()), (want, want.map(|_| 0)), "{case}");
         }
     }
 }

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use flows::FLOWS_MAX;
 use parking_lot::{Mutex, MutexGuard};
 
-/// New marks that wait for the next round, by the serial number of the flow. At most [`FLOWS_MAX`]; the oldest flows are left
-/// out.
+/// New values of `Flow::remote_has_left` that wait for the next round, by the serial number of the flow. At most [`FLOWS_MAX`]; the
+/// oldest flows are left out.
 #[derive(Clone, Debug, Default)]
 pub struct FlowsToMark(Arc<Mutex<BTreeMap<u32, bool>>>);
 

@@ -226,8 +226,8 @@ mod tests {
             for (second, bytes) in [(0, 500), (3, 500), (4, 4500)] {
                 meters.record(start + Duration::from_secs(second), &sample(bytes));
             }
-            assert_eq!(meters.network.rates().input.bytes_per_second(), received);
-            assert_eq!(meters.disk.rates().output.bytes_per_second(), Some(1000));
+            assert_eq!(meters.network.rates().input.value(), received);
+            assert_eq!(meters.disk.rates().output.value(), Some(1000));
         }
     }
 

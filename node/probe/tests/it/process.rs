@@ -240,7 +240,7 @@ impl IoLab {
         self.now = later(self.now, BEAT);
         let (_, metrics) = self.scan.scan_once(self.now, &self.containers).metrics.expect("metrics");
         let row = |name| metrics.containers.binary_search(&id(name).prefix()).expect("a row");
-        [WEB, REDIS].map(|name| std::array::from_fn(|column| metrics.rates()[column][row(name)].bytes_per_second()))
+        [WEB, REDIS].map(|name| std::array::from_fn(|column| metrics.rates()[column][row(name)].value()))
     }
 }
 

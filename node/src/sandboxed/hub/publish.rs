@@ -119,7 +119,7 @@ impl Publisher {
                 _,
             ) => HOST,
             // Other hosts compare its time with their clocks.
-            (FactKey::Summary, _) => Priority::Punctual,
+            (FactKey::Summary, _) => Priority::Periodic,
             (
                 FactKey::Container(_) | FactKey::Pod(_) | FactKey::Silence(_) | FactKey::Site(_) | FactKey::Workload(_),
                 _,

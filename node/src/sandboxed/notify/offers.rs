@@ -43,7 +43,7 @@ pub(super) fn of_peers<'a>(
 ) -> impl Iterator<Item = (&'a HostId, Offer)> {
     let live = cluster.hosts().filter(|(_, host)| host.life.is_live());
     live.filter_map(move |(peer, host)| {
-        let notifier = host.graph.notifiers.get(&id).filter(|notifier| notifier.proof == target.proof(peer))?;
+        let notifier = host.graph.notifiers.get(&id).filter(|notifier| notifier.url_proof == target.proof(peer))?;
         Some((peer, notifier.candidacy?.into()))
     })
 }

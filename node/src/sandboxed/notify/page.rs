@@ -41,7 +41,7 @@ pub(super) fn chosen(cluster: &Cluster, target: &NotifyTarget) -> Option<String>
     let live = cluster.hosts().filter(|(_, host)| host.life.is_live());
     let proven = live.filter_map(|(peer, host)| {
         let mut notifiers = host.graph.notifiers.values().take(Notifier::PER_HOST_MAX);
-        notifiers.find(|notifier| notifier.proof == target.proof(peer))?.page.as_ref()
+        notifiers.find(|notifier| notifier.url_proof == target.proof(peer))?.page.as_ref()
     });
     let mut offers = Vec::from_iter(proven);
     offers.sort_by_key(|offer| (!offer.is_public, offer.since));

@@ -60,7 +60,7 @@ pub(super) fn sample() -> Vec<Fact> {
             kind: "ntfy".to_owned(),
             is_failing: true,
             last_message: Some(LastMessage { at: Timestamp(1), error: Some("status 500".to_owned()) }),
-            proof: 9,
+            url_proof: 9,
             candidacy: Some(Candidacy { is_leader: true, is_failing: true, digest: 3 }),
             page: Some(PageOffer {
                 url: "https://scope.example.org/".to_owned(),

@@ -162,8 +162,8 @@ impl<'g> Description<'g> {
         let Self { subject, seen_at, lead, incident, .. } = *self;
         let seen = &lead.statement.predicate;
         let has_changed = matches!(incident.cause.reason, Reason::Change(it) if it.action != ChangeAction::Firewall);
-        let is_telling = |own: &&Finding| has_changed && own.statement.weight < Weight::Harmless;
-        if let Some(own) = self.own_findings().first().filter(|own| seen_at == subject || is_telling(own)) {
+        let confirms_change = |own: &&Finding| has_changed && own.statement.weight < Weight::Harmless;
+        if let Some(own) = self.own_findings().first().filter(|own| seen_at == subject || confirms_change(own)) {
             return (own.statement.kind, self.own_summary(own));
         }
         let kind = if lead.statement.kind == Kind::Slow { Kind::Slow } else { Kind::Failing };
@@ -210,12 +210,12 @@ impl<'g> Description<'g> {
 
     /// The summary of a cause that has a finding of its own.
     fn own_summary(&self, own: &Finding) -> String {
-        let Incident { cause, suspects, fellows, .. } = self.incident;
+        let Incident { cause, suspects, also_failing, .. } = self.incident;
         let predicate = &own.statement.predicate;
         let comma = if predicate.contains([':', ',']) { "," } else { "" };
         let end = match cause.reason {
             Reason::Change(change) => format!("{comma} since {}", change.clause()),
-            _ if !fellows.is_empty() => format!(", together with {}", listed(fellows)),
+            _ if !also_failing.is_empty() => format!(", together with {}", listed(also_failing)),
             _ if let Some(client) = self.graph.new_client_of(self.subject) => {
                 format!("{comma} since its client {client} started")
             }
@@ -238,9 +238,9 @@ impl<'g> Description<'g> {
 
     /// The observations about the cause, its changes, and one sentence for each effect.
     fn evidence(&self, logs: &[(&Subject, &KnownLog)]) -> Vec<String> {
-        let fellows = self.incident.fellows.iter().flat_map(|fellow| &self.graph.node(fellow).findings);
+        let also_failing = self.incident.also_failing.iter().flat_map(|other| &self.graph.node(other).findings);
         let of_lead = self.graph.node(self.seen_at).findings.iter().filter(|_| self.seen_at != self.subject);
-        let findings: Vec<&Finding> = self.own_findings().iter().chain(fellows).chain(of_lead).collect();
+        let findings: Vec<&Finding> = self.own_findings().iter().chain(also_failing).chain(of_lead).collect();
         // Pending findings are only needed while there are no others.
         let lasting = findings.iter().filter(|finding| finding.severity.is_some());
         let with_lasting: BTreeSet<&Subject> = lasting.map(|finding| &finding.subject).collect();
@@ -319,7 +319,7 @@ impl<'g> Description<'g> {
     }
 
     fn is_fellow(&self, name: &Subject) -> bool {
-        self.incident.fellows.iter().any(|fellow| fellow == name)
+        self.incident.also_failing.iter().any(|other| other == name)
     }
 
     /// The clients that are affected. For a critical problem, all clients of the subject and of its effects.
@@ -441,9 +441,9 @@ impl<'g> Description<'g> {
         {
             return lost.hosts.iter().map(|host| SymptomEndpoint::of_host(&host.graph)).collect();
         }
-        let fellows = self.incident.fellows.iter().flat_map(|fellow| &self.graph.node(fellow).findings);
+        let also_failing = self.incident.also_failing.iter().flat_map(|other| &self.graph.node(other).findings);
         let mut parties: BTreeSet<_> =
-            self.own_findings().iter().chain(fellows).map(|finding| finding.endpoint.clone()).collect();
+            self.own_findings().iter().chain(also_failing).map(|finding| finding.endpoint.clone()).collect();
         if parties.is_empty() {
             parties.extend(
                 facts

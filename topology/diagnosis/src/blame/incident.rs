@@ -27,7 +27,7 @@ pub(super) struct Incident<'g> {
     /// The cause and the next candidates. Empty if scope is sure.
     pub(super) suspects: Vec<Subject>,
     /// The other members of its cluster that have the same fault.
-    pub(super) fellows: Vec<Subject>,
+    pub(super) also_failing: Vec<Subject>,
     /// The subjects with findings. The cause is among them if it has some.
     pub(super) members: Vec<&'g Subject>,
 }
@@ -54,7 +54,7 @@ pub(super) fn all<'g>(graph: &'g Graph<'g>) -> Vec<Incident<'g>> {
                 || are_one_cluster(graph, &other.cause.subject, &incident.cause.subject)
         }) {
             Some(first) => {
-                first.fellows.push(incident.cause.subject);
+                first.also_failing.push(incident.cause.subject);
                 first.members.extend(incident.members);
             }
             None => incidents.push(incident),
@@ -118,7 +118,7 @@ impl<'g> Incident<'g> {
             let ends = [seen_at].into_iter().chain(&anomaly.client).filter(|end| **end != cause.subject);
             suspects = [&cause.subject].into_iter().chain(ends).cloned().collect();
         }
-        Self { cause, seen_at, suspects, fellows: Vec::new(), members: vec![start] }
+        Self { cause, seen_at, suspects, also_failing: Vec::new(), members: vec![start] }
     }
 
     pub(super) fn findings(&self, graph: &'g Graph<'g>) -> impl Iterator<Item = &'g Finding> + Clone {

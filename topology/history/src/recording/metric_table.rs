@@ -20,6 +20,7 @@ pub(super) struct MetricTable {
 impl MetricTable {
     /// Sorts the rows. A column that is too short is filled with zeros.
     pub(super) fn new(at: u64, keys: &[u64], columns: &[Vec<u64>]) -> Self {
+        debug_assert!(columns.len() as u64 <= COLUMNS_MAX, "nobody could read this table");
         let mut order: Vec<usize> = (0..keys.len()).collect();
         order.sort_by_key(|row| keys[*row]);
         order.dedup_by_key(|row| keys[*row]);

@@ -7,7 +7,7 @@ use topology::{ContainerId, HostId, MetricValue, Timestamp};
 
 use super::Recording;
 use super::samples::{Lineage, Sample, SampleReader};
-use super::schema::{Based, Position};
+use super::schema::{DeltaPosition, Position};
 use super::timeline::Run;
 use crate::database::DatabaseError;
 
@@ -102,7 +102,7 @@ fn spans_of(
 }
 
 /// At most [`POINTS_MAX`] samples at equal distances, each with the session of its span. The time between the spans does not count.
-fn choose_points(connection: &Connection, spans: &[Span]) -> rusqlite::Result<Vec<(Option<i64>, Based)>> {
+fn choose_points(connection: &Connection, spans: &[Span]) -> rusqlite::Result<Vec<(Option<i64>, DeltaPosition)>> {
     let length = |span: &Span| (span.to - span.from).saturating_add(1).max(0);
     let step = spans.iter().map(length).fold(0, i64::saturating_add) / POINTS_MAX as i64 + 1;
     let sql = "SELECT position, base FROM samples WHERE position BETWEEN ? AND ? ORDER BY position LIMIT 1";
@@ -111,7 +111,7 @@ fn choose_points(connection: &Connection, spans: &[Span]) -> rusqlite::Result<Ve
     let mut skip = 0;
     for span in spans.iter().filter(|span| length(span) > 0) {
         let mut next = span.from + skip;
-        while let Some(point) = statement.query_row([next, span.to], Based::from_row).optional()? {
+        while let Some(point) = statement.query_row([next, span.to], DeltaPosition::from_row).optional()? {
             points.push((span.session, point));
             next += ((point.position - next) / step + 1) * step;
         }

@@ -12,7 +12,7 @@ use topology::{Cluster, HostId, Threads, Timestamp};
 
 use super::host_source::HostSource;
 use super::samples::{self, SampleReader};
-use super::schema::Based;
+use super::schema::DeltaPosition;
 use super::sources::{self, SourceReader, Sources};
 use super::timeline::{Run, Timeline};
 use super::{Recording, entries};
@@ -66,7 +66,7 @@ pub struct Replay {
 #[derive(Clone)]
 struct OwnMetrics {
     host: HostId,
-    samples: Vec<Based>,
+    samples: Vec<DeltaPosition>,
     history: Arc<MetricHistory>,
 }
 

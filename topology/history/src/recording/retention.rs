@@ -4,7 +4,7 @@ use rusqlite::{Connection, OptionalExtension as _, Transaction};
 
 use super::activity::MINUTE_MS;
 use super::samples;
-use super::schema::{self, Based, Position, RUN_SPACING};
+use super::schema::{self, DeltaPosition, Position, RUN_SPACING};
 
 /// One deletion takes the length of the oldest run divided by this number, but at least [`STEP_MIN_MS`].
 const STEPS: i64 = 128;
@@ -14,7 +14,7 @@ const STEP_MIN_MS: i64 = 20_000;
 /// The earliest rows that a moment needs.
 struct FirstRows {
     /// Each session that includes the moment, with its newest snapshot.
-    snapshots: Vec<(i64, Based)>,
+    snapshots: Vec<(i64, DeltaPosition)>,
     log: Position,
     samples: Position,
     minutes: Position,

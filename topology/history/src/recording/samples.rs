@@ -9,15 +9,15 @@ use topology::Timestamp;
 use topology::cluster::HostEntry;
 use topology::model::graph::HostGraph;
 use topology::model::metrics::{
-    ByteRate, ContainerMetrics, DiskMetrics, FlowMetrics, Histogram, HostMetrics, MetricBlock, MetricHistory,
-    MetricSummary, ProcessMetrics, RequestCounts, RequestProtocol, RequestSample,
+    ContainerMetrics, DiskMetrics, FlowMetrics, Histogram, HostMetrics, MetricBlock, MetricHistory, MetricSummary,
+    ProcessMetrics, Quantized, RequestCounts, RequestProtocol, RequestSample,
 };
 use topology::model::text::stable_hash;
 use topology::model::workload::{Workload, is_sandbox, replica_name};
 
 use super::metric_table::MetricTable;
 use super::pending::{PendingRun, Row};
-use super::schema::{Based, Offset, Position};
+use super::schema::{DeltaPosition, Offset, Position};
 use crate::bytes::{self, Reader, Unpacker};
 
 /// Time between two samples, in milliseconds.
@@ -187,11 +187,11 @@ impl SampleWriter {
 }
 
 /// The samples for the cluster at the position `at` of the run that begins at `start`, oldest first.
-pub(super) fn recent(connection: &Connection, start: Position, at: Position) -> rusqlite::Result<Vec<Based>> {
+pub(super) fn recent(connection: &Connection, start: Position, at: Position) -> rusqlite::Result<Vec<DeltaPosition>> {
     let sql = "SELECT position, base FROM samples WHERE position BETWEEN ? AND ? ORDER BY position DESC LIMIT ?";
     let mut statement = connection.prepare_cached(sql)?;
     let mut samples: Vec<_> =
-        statement.query_map([start, at, RECENT_SAMPLES], Based::from_row)?.collect::<Result<_, _>>()?;
+        statement.query_map([start, at, RECENT_SAMPLES], DeltaPosition::from_row)?.collect::<Result<_, _>>()?;
     samples.reverse();
     Ok(samples)
 }
@@ -204,7 +204,7 @@ pub(super) struct SampleReader {
 
 impl SampleReader {
     /// `None` if a row is missing or malformed.
-    pub(super) fn read(&mut self, connection: &Connection, sample: Based) -> rusqlite::Result<Option<Sample>> {
+    pub(super) fn read(&mut self, connection: &Connection, sample: DeltaPosition) -> rusqlite::Result<Option<Sample>> {
         let read = |position: Position, base: &Sample| -> rusqlite::Result<Option<Sample>> {
             let mut statement = connection.prepare_cached("SELECT metrics FROM samples WHERE position = ?")?;
             let packed: Option<Vec<u8>> = statement.query_row([position], |row| row.get(0)).optional()?;
@@ -220,7 +220,11 @@ impl SampleReader {
     }
 
     /// The metrics of the own host in some samples.
-    pub(super) fn history(&mut self, connection: &Connection, samples: &[Based]) -> rusqlite::Result<MetricHistory> {
+    pub(super) fn history(
+        &mut self,
+        connection: &Connection,
+        samples: &[DeltaPosition],
+    ) -> rusqlite::Result<MetricHistory> {
         let mut history = MetricHistory::default();
         let mut earlier = Sample::default();
         for sample in samples {
@@ -248,7 +252,7 @@ fn host_table(HostMetrics { at, cpu, memory_kib, load1, disks, .. }: &HostMetric
 
 fn disks_in(host: &MetricTable) -> DiskMetrics {
     let [used, read, written] = [4, 5, 6].map(|column| host.value(column, Some(0)));
-    DiskMetrics { used: (used as u32).checked_sub(1), read: ByteRate(read as u16), written: ByteRate(written as u16) }
+    DiskMetrics { used: (used as u32).checked_sub(1), read: Quantized(read as u16), written: Quantized(written as u16) }
 }
 
 fn summary_in(table: &MetricTable, key: u64) -> Option<MetricSummary> {
@@ -268,7 +272,7 @@ fn container_table(block: &ContainerMetrics, graph: &HostGraph) -> MetricTable {
 }
 
 fn container_block(table: &MetricTable) -> MetricBlock {
-    let rates = |column| table.column(column).iter().map(|code| ByteRate(*code as u16)).collect();
+    let rates = |column| table.column(column).iter().map(|code| Quantized(*code as u16)).collect();
     MetricBlock::Containers(ContainerMetrics {
         at: Timestamp(table.at),
         containers: table.keys.clone(),
@@ -309,7 +313,7 @@ fn request_row(sample: &RequestSample) -> [u64; 6] {
     let rates = sample.rates();
     let protocol = sample.protocol as u64 + 1;
     let [p50, p99] =
-        [figures.p50_micros, figures.p99_micros].map(|micros| micros.map(ByteRate::new).unwrap_or_default());
+        [figures.p50_micros, figures.p99_micros].map(|micros| micros.map(Quantized::new).unwrap_or_default());
     let [rate, errors, p50, p95, p99] = [rates.rate, rates.errors, p50, rates.latency, p99].map(|rate| rate.0.into());
     [protocol, rate, errors, p50, p95, p99]
 }
@@ -317,7 +321,7 @@ fn request_row(sample: &RequestSample) -> [u64; 6] {
 /// Makes up counts with the figures of a row.
 fn request_sample([protocol, values @ ..]: [u64; 6]) -> Option<RequestSample> {
     let protocol = RequestProtocol::from_number(u8::try_from(protocol.checked_sub(1)?).ok()?)?;
-    let [rate, errors, p50, p95, p99] = values.map(|code| ByteRate(code as u16).bytes_per_second());
+    let [rate, errors, p50, p95, p99] = values.map(|code| Quantized(code as u16).value());
     // So that the sum of several flows weighs each by its rate.
     let weight = (rate.unwrap_or(0) / 100).clamp(1, 20_000) as u32;
     let durations = [(p50, 9000), (p95, 700), (p99, 300)].into_iter();

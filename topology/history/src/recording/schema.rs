@@ -52,21 +52,25 @@ CREATE TABLE minutes (
 
 /// The position of a snapshot or sample, and the position of the full one that it refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Based {
+pub(super) struct DeltaPosition {
     pub(super) position: Position,
     pub(super) base: Position,
 }
 
-impl Based {
+impl DeltaPosition {
     pub(super) fn from_row(row: &rusqlite::Row<'_>) -> rusqlite::Result<Self> {
         Ok(Self { position: row.get(0)?, base: row.get(1)? })
     }
 }
 
 /// The newest snapshot of a session that is not after `at`.
-pub(super) fn snapshot_at(connection: &Connection, session: i64, at: Position) -> rusqlite::Result<Option<Based>> {
+pub(super) fn snapshot_at(
+    connection: &Connection,
+    session: i64,
+    at: Position,
+) -> rusqlite::Result<Option<DeltaPosition>> {
     let sql = "SELECT position, base FROM snapshots WHERE session = ? AND position <= ? ORDER BY position DESC LIMIT 1";
-    connection.prepare_cached(sql)?.query_row([session, at], Based::from_row).optional()
+    connection.prepare_cached(sql)?.query_row([session, at], DeltaPosition::from_row).optional()
 }
 
 /// For each batch that can have records from `from` to `to`: its position, and the position of its first record.

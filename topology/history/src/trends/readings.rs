@@ -68,7 +68,7 @@ fn add_host(reading: &mut Bucket, host: &HostEntry, block: &HostMetrics) {
         set(metric, "", kib as f64 * 1024.0);
     }
     for (metric, rate) in ["host_network_received", "host_network_sent"].into_iter().zip(block.network) {
-        if let Some(rate) = rate.bytes_per_second() {
+        if let Some(rate) = rate.value() {
             set(metric, "", rate as f64);
         }
     }

@@ -9,7 +9,7 @@ use crate::model::fact::{Container, SymptomEndpoint};
 use crate::model::id::{HostId, Timestamp};
 use crate::model::image_name::image_name;
 use crate::model::liveness::HostLiveness;
-use crate::model::metrics::ByteRate;
+use crate::model::metrics::Quantized;
 use crate::model::workload::is_sandbox;
 use crate::view::collection::Collection;
 use crate::view::node::{Node, NodeId, NodeSubject};
@@ -137,7 +137,7 @@ fn pods(cluster: &Cluster, parent: &Node) -> Vec<Node> {
 fn replicas(cluster: &Cluster, id: &NodeId) -> Vec<Node> {
     let NodeId::Container(id) = id else { return Vec::new() };
     let serves = |host: &HostEntry| {
-        host.metrics.container(id, |block| &block.request_rate).any(|(_, rate)| rate != ByteRate::default())
+        host.metrics.container(id, |block| &block.request_rate).any(|(_, rate)| rate != Quantized::default())
     };
     let name = |host: &HostEntry, container: &Container| SymptomEndpoint::of_container(&host.graph, container).name;
     let own = |(_, host): (_, &HostEntry)| Some(name(host, host.graph.containers.get(id).filter(|_| serves(host))?));

@@ -4,7 +4,7 @@
 use Column::{Container, Disks, Host, Process};
 use Values::{Large, Rates, Small};
 
-use crate::model::metrics::{ByteRate, ContainerMetrics, DiskMetrics, MetricSummary, ProcessMetrics};
+use crate::model::metrics::{ContainerMetrics, DiskMetrics, MetricSummary, ProcessMetrics, Quantized};
 
 /// All metrics. The columns are the ID, the label, the priority, the unit, the maximum and the source.
 #[rustfmt::skip]
@@ -12,8 +12,8 @@ pub(super) const METRICS: &[Metric] = &[
     metric("host_cpu_usage_percent", "CPU", 1.0, Unit::Percent, Max::Percent, Host(|host| host.cpu.into())),
     metric("host_mem_usage_bytes", "Memory", 2.0, Unit::Kib, Max::HostMemory, Host(|host| host.memory_kib)),
     metric("host_disk_usage_percent", "Disk", 3.0, Unit::Percent, Max::Percent, Disks(|disks| disks.used.map(u64::from))),
-    metric("host_disk_read", "Disk read", 5.0, Unit::Rate, Max::GreatestRate, Disks(|disks| disks.read.bytes_per_second())),
-    metric("host_disk_written", "Disk written", 6.0, Unit::Rate, Max::GreatestRate, Disks(|disks| disks.written.bytes_per_second())),
+    metric("host_disk_read", "Disk read", 5.0, Unit::Rate, Max::GreatestRate, Disks(|disks| disks.read.value())),
+    metric("host_disk_written", "Disk written", 6.0, Unit::Rate, Max::GreatestRate, Disks(|disks| disks.written.value())),
     metric("load1", "Load (1m)", 11.0, Unit::Load, Max::GreatestSample, Host(|host| host.load1.into())),
     metric("docker_cpu_total_usage", "CPU", 1.0, Unit::Percent, Max::Percent, Container(Small(|block| &block.cpu))),
     metric("docker_memory_usage", "Memory", 2.0, Unit::Kib, Max::ContainerMemory, Container(Large(|block| &block.memory_kib))),
@@ -92,7 +92,7 @@ pub(super) enum Column {
 pub(super) enum Values<Block> {
     Small(fn(&Block) -> &[u32]),
     Large(fn(&Block) -> &[u64]),
-    Rates(fn(&Block) -> &[ByteRate]),
+    Rates(fn(&Block) -> &[Quantized]),
 }
 
 impl Unit {

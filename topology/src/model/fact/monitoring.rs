@@ -46,8 +46,8 @@ pub struct Notifier {
     pub is_failing: bool,
     /// `None` if this run of the peer has sent nothing.
     pub last_message: Option<LastMessage>,
-    /// Shows that this host knows the URL, and is valid only for this host. The two fields below count only if it is right.
-    pub proof: u64,
+    /// Shows that this host knows the URL, and is valid only for this host. Readers ignore `candidacy` and `page` if it is wrong.
+    pub url_proof: u64,
     /// Its part in the election of the sender. `None` while the peer starts.
     pub candidacy: Option<Candidacy>,
     /// The page that this host offers for the links in messages.

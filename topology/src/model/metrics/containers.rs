@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::ByteRate;
+use super::Quantized;
 use crate::model::id::Timestamp;
 
 /// Values of the running containers, one row each.
@@ -21,19 +21,19 @@ pub struct ContainerMetrics {
     pub memory_max_kib: Vec<u64>,
     /// Traffic that the container's network namespace received, without loopback. Only one container of a namespace has a
     /// value. Containers in the namespace of the host have none.
-    pub network_received: Vec<ByteRate>,
+    pub network_received: Vec<Quantized>,
     /// Traffic that this namespace sent.
-    pub network_sent: Vec<ByteRate>,
+    pub network_sent: Vec<Quantized>,
     /// Reads from block devices.
-    pub disk_read: Vec<ByteRate>,
+    pub disk_read: Vec<Quantized>,
     /// Writes to block devices.
-    pub disk_written: Vec<ByteRate>,
+    pub disk_written: Vec<Quantized>,
     /// See [`RequestRates::rate`].
-    pub request_rate: Vec<ByteRate>,
+    pub request_rate: Vec<Quantized>,
     /// See [`RequestRates::errors`].
-    pub request_errors: Vec<ByteRate>,
+    pub request_errors: Vec<Quantized>,
     /// See [`RequestRates::latency`].
-    pub request_latency: Vec<ByteRate>,
+    pub request_latency: Vec<Quantized>,
 }
 
 /// Values of one container at one time.
@@ -57,20 +57,20 @@ pub struct ContainerSample {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RequestRates {
     /// Hundredths of a request per second.
-    pub rate: ByteRate,
+    pub rate: Quantized,
     /// The share of errors, in hundredths of a percent.
-    pub errors: ByteRate,
+    pub errors: Quantized,
     /// The 95th percentile of the time to the first byte, in microseconds.
-    pub latency: ByteRate,
+    pub latency: Quantized,
 }
 
 /// The rates of both directions of a network or a disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct IoRates {
     /// Received or read.
-    pub input: ByteRate,
+    pub input: Quantized,
     /// Sent or written.
-    pub output: ByteRate,
+    pub output: Quantized,
 }
 
 impl ContainerMetrics {
@@ -121,7 +121,7 @@ impl ContainerMetrics {
 
     /// The columns with rates, in the order of the fields.
     #[must_use]
-    pub fn rates(&self) -> [&[ByteRate]; 7] {
+    pub fn rates(&self) -> [&[Quantized]; 7] {
         [
             &self.network_received,
             &self.network_sent,

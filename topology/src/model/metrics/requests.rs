@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{ByteRate, ErrorCode, RequestDetails, RequestRates};
+use super::{ErrorCode, Quantized, RequestDetails, RequestRates};
 use crate::model::fact::Protocol;
 use crate::model::kind::Kind;
 
@@ -345,7 +345,7 @@ impl RequestSample {
     /// The values for the metrics of a server.
     #[must_use]
     pub fn rates(&self) -> RequestRates {
-        let rounded = |value: Option<u64>| value.map(ByteRate::new).unwrap_or_default();
+        let rounded = |value: Option<u64>| value.map(Quantized::new).unwrap_or_default();
         RequestRates {
             rate: rounded(self.protocol.is_counted().then_some(self.rate)),
             errors: rounded(self.share(self.recent.failures())),

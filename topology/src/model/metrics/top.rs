@@ -117,11 +117,11 @@ fn omitted_max<V: Copy + Into<u64>>(column: &[V]) -> Option<u64> {
 mod tests {
     use super::*;
     use crate::model::id::Timestamp;
-    use crate::model::metrics::{ByteRate, ContainerSample, IoRates};
+    use crate::model::metrics::{ContainerSample, IoRates, Quantized};
 
     #[test]
     fn a_container_that_only_writes_much_is_a_top_entry() {
-        let disk = |number| IoRates { output: ByteRate::new(number), ..IoRates::default() };
+        let disk = |number| IoRates { output: Quantized::new(number), ..IoRates::default() };
         let rows =
             (0..100).map(|number| (number, ContainerSample { disk: disk(number), ..ContainerSample::default() }));
         let containers = ContainerMetrics::of_rows(Timestamp(0), rows);

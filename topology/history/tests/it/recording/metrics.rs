@@ -3,7 +3,7 @@
 use history::recording::{Measured, POINTS_MAX};
 use topology::demo::synthetic::SyntheticHost;
 use topology::describe::summary::Summary;
-use topology::model::metrics::{ByteRate, ContainerMetrics, FlowMetrics, HostMetrics, MetricBlock, ProcessMetrics};
+use topology::model::metrics::{ContainerMetrics, FlowMetrics, HostMetrics, MetricBlock, ProcessMetrics, Quantized};
 use topology::{ClockOffset, View, ViewKind, ViewOptions};
 
 use super::*;
@@ -20,10 +20,10 @@ fn blocks(at: Timestamp, number: u32) -> Vec<MetricBlock> {
             cpu: vec![50],
             memory_kib: vec![number.into()],
             memory_max_kib: vec![9],
-            network_received: vec![ByteRate::default()],
-            network_sent: vec![ByteRate::new(1000 * u64::from(number))],
-            disk_read: vec![ByteRate::new(0)],
-            disk_written: vec![ByteRate::new(7)],
+            network_received: vec![Quantized::default()],
+            network_sent: vec![Quantized::new(1000 * u64::from(number))],
+            disk_read: vec![Quantized::new(0)],
+            disk_written: vec![Quantized::new(7)],
             ..ContainerMetrics::default()
         }),
         MetricBlock::Processes(ProcessMetrics {
