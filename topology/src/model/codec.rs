@@ -3,7 +3,7 @@
 //! fact.
 //!
 //! `ciborium` encodes facts, and `decoder` decodes them. A host encodes each of its facts once, but every peer decodes the
-//! facts of all hosts, so decoding must be fast.
+//! facts of all hosts, so decoding must be fast. ARCHITECTURE.md has the comparison with `ciborium`.
 //! Frequent words, such as the names of fields, are replaced by the codes of a `dictionary`.
 
 mod decoder;
