@@ -1,4 +1,4 @@
-//! What both processes of a peer use: the configuration, the channel between them, and a few building blocks.
+//! The code that both processes of a peer use: the configuration, the channel between them, and a few building blocks.
 
 pub mod channel;
 pub(crate) mod config;

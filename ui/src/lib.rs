@@ -9,10 +9,11 @@
 //! | [`hosted`] | one server for each tenant of the hosted service |
 //! | `app` | connects the features, merges their routes, accepts connections |
 //! | `map`, `past`, `queries`, `host_api`, `peer_api`, `status`, `page`, `mcp` | the features |
+//! | `outages`, `settings` | the outage tracker and the shared settings, which several features read |
 //! | `views` | cached views and live views |
 //! | `auth` | tokens, roles and the audit log |
 //! | `server` | what all features share: cluster, clock, limits, shutdown |
-//! | `http`, [`control`] | building blocks, and the types that the crate `node` provides |
+//! | `http` | building blocks of requests and responses |
 //!
 //! The cluster arrives through a [`tokio::sync::watch`]. Each reader takes a cheap copy of the cluster. All copies share the
 //! facts, and a reader never waits for the writer.

@@ -1,4 +1,4 @@
-//! What all probes use: the messages that they send, their [`schedule`], and the readers of cgroups and of files in `/proc`.
+//! The building blocks of all probes: the messages that they send, their [`schedule`], and the readers of cgroups and of files in `/proc`.
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 pub mod cgroup;

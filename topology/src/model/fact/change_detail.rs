@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::ChangeAction;
 use crate::model::text;
 
-/// What a [`Change`](super::Change) consists of. `Display` writes a clause for people.
+/// The content of a [`Change`](super::Change). `Display` writes a clause for people.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ChangeDetail {
