@@ -185,12 +185,6 @@ fn a_services_file_names_addresses_outside_the_cluster() {
     assert_eq!((&bank["icon"], &bank["labelMinor"]), (&"payment".into(), &"Money".into()), "{bank}");
 }
 
-/// Waits until the edge between the two containers is on the map, without an edge in the other direction.
-#[track_caller]
-fn expect_edge(peer: &Peer, from: &str, to: &str) {
-    peer.api().wait_view("containers", |view| view.has_exactly(&[from, to], &[(from, to)]));
-}
-
 /// All edges, without those of the peer itself and without the edge that the test's requests to the peer cause. That edge
 /// leads from `Unknown hosts` to `Uncontained`, because the test's address belongs to no host and the peer runs outside
 /// containers.

@@ -1,9 +1,7 @@
 //! Tests the map of past moments on real hosts: in the API, on the page, and on a disk that is full or read-only.
 
 use std::fs::File;
-use std::io::{BufRead as _, BufReader};
 use std::os::unix::fs::FileExt as _;
-use std::process::Stdio;
 use std::thread;
 
 use jiff::Timestamp;
@@ -16,7 +14,6 @@ use testkit::peers::api::{Api, View};
 use testkit::peers::browser;
 use testkit::peers::mesh::{Mesh, lives, stale};
 use testkit::peers::peer::{self, Peer, STATE_DIR, binary};
-use testkit::process::Process;
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::runtimes::image::IMAGE;
 use testkit::wait::{ensure, wait_for};

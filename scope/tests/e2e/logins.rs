@@ -9,7 +9,7 @@ use testkit::lab;
 use testkit::peers::api::Api;
 use testkit::peers::closed_mesh::{self, OPERATOR_KEY, control};
 use testkit::peers::mesh::Mesh;
-use testkit::peers::peer::{self, Peer, STATE_DIR, binary};
+use testkit::peers::peer::{Peer, STATE_DIR, binary};
 use testkit::wait::{ensure, wait_for};
 
 use crate::history::recorded_host;

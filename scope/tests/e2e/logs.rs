@@ -22,7 +22,6 @@ use testkit::runtimes::podman::Podman;
 use testkit::servers::webhook;
 use testkit::wait::{WAIT_MAX, ensure, wait_for};
 
-use crate::history::show;
 use crate::queries::{ask, wait_line};
 
 /// It is in a log, but in no command line, which would be a fact.
