@@ -134,8 +134,7 @@ mod tests {
 
     #[test]
     fn the_error_for_an_ambiguous_name_lists_names_that_cannot_control_the_terminal() {
-        let container =
-            json!({ "id": "4f5e", "host": "a", "name": "", "place": "", "state": "running", "isStale": false });
+        let container = json!({ "id": "4f5e", "host": "a", "name": "", "place": "", "subject": "", "state": "running", "isStale": false });
         let meanings = json!([
             { "name": "db1/api\u{1b}", "containers": [container] },
             { "name": "shop/api", "containers": [container, container] },

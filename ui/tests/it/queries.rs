@@ -196,7 +196,7 @@ async fn each_host_without_a_response_is_named_with_its_reason() {
     let response = a.ask("/api/changes").await;
     let wanted = [
         ("away", "does not respond at"),
-        ("bare", "keeps no table"),
+        ("bare", "keeps no store of changes"),
         ("gone", "lost contact"),
         ("html", "malformed"),
         ("huge", "too large"),

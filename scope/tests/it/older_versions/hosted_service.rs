@@ -58,7 +58,7 @@ pub(super) fn record(version: &Path) {
         let accounts = open(state_dir.path()).await;
         let tenant = accounts.tenant("acme").await.expect("the new tenant");
         let target = &tenant.targets[0].id;
-        let problem = Problem { until: None, ..samples::problem() };
+        let problem = Problem { until: None, end_note: None, ..samples::problem() };
         let outage = json!({ "first": problem, "newest": problem, "ended": 2 });
         let state = json!({ "problems": [problem], "outages": { target: [outage] } });
         accounts.store_problems(tenant.id, &resumed(&state.to_string(), &tenant), true).await.expect("our own file");

@@ -276,12 +276,13 @@ pub struct RequestSample {
 }
 
 /// An array is a quarter of the size of a map with names.
-type Encoded = (RequestProtocol, [u32; 5], Histogram, u64, [u64; 3], bool, RequestDetails);
+type Encoded = (RequestProtocol, [u32; 5], Histogram, u64, [u64; 3], bool, Option<RequestDetails>);
 
 impl From<RequestSample> for Encoded {
     fn from(RequestSample { protocol, recent, rate, totals, is_sampled }: RequestSample) -> Self {
         let counts = [recent.responses, recent.checked, recent.server_errors, recent.client_errors, recent.unanswered];
-        (protocol, counts, recent.latency, rate, totals, is_sampled, recent.details)
+        let details = Some(recent.details).filter(|details| !details.is_empty());
+        (protocol, counts, recent.latency, rate, totals, is_sampled, details)
     }
 }
 
@@ -295,7 +296,7 @@ impl From<Encoded> for RequestSample {
             client_errors,
             unanswered,
             latency,
-            details: details.bounded(),
+            details: details.unwrap_or_default().bounded(),
             ..RequestCounts::default()
         };
         Self { protocol, recent, rate, totals, is_sampled }
