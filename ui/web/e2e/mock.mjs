@@ -157,7 +157,8 @@ export class MockPeer {
       const value = (row) => metadata.find(({ id }) => id === row)?.value;
       const workload = value("compose_service") && `${value("compose_project")}/${value("compose_service")}`;
       const place = `${host}/${label}`;
-      return { id: id.split(";")[0], host, name: place, place, workload, state: "running", isStale: false };
+      const names = { name: place, place, workload, subject: workload ?? place };
+      return { id: id.split(";")[0], host, ...names, state: "running", isStale: false };
     });
     const containers = named.filter(({ id, place, workload }) => [id, place, workload].includes(name));
     return containers.length > 0 ? [{ name, containers }] : [];
