@@ -51,7 +51,14 @@ fn units_are_workloads_and_each_of_their_failures_is_one_problem() {
     assert!(listed.contains("nginx") && !listed.contains("journald"), "{listed}");
     wait_clients(&api, "nginx");
     systemd.run("systemctl", &["reload", "nginx"]);
+    // The job would really fail if it ran during the restart of its server.
+    systemd.run("systemctl", &["stop", "report.timer", "report"]);
     systemd.run("systemctl", &["restart", "nginx", "redis"]);
+    wait_for("redis", || {
+        let response = systemd.run("sh", &["-c", "redis-cli ping 2>&1 | cat"]);
+        ensure(response.contains("PONG"), || response)
+    });
+    systemd.run("systemctl", &["start", "report.timer"]);
     holds_for("no problem", Duration::from_secs(10), || has_problems(&api, &[]));
 
     systemd.run("systemctl", &["kill", "--signal=KILL", "nginx", "queue"]);
