@@ -749,6 +749,10 @@ pub struct Flow {
     /// Sources that saw the flow.
     #[serde(default)]
     pub evidence: Evidence,
+    /// The name of the first process that has opened a connection, and has ended too soon to be the owner. An example is `curl` in a
+    /// script.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub opened_by: Option<Box<str>>,
 }
 
 impl Flow {
@@ -766,6 +770,7 @@ impl Flow {
             via: None,
             masquerade: None,
             evidence,
+            opened_by: None,
         }
     }
 }

@@ -227,6 +227,13 @@ impl Tracker {
         let seen =
             if direction == Direction::Incoming { ClockReading { at: ended_after, ..round.now } } else { round.now };
         self.is_cut |= !self.flows.observe(flow, netns, remote_end, evidence(round.end_source(netns)), seen);
+        if let Some(task) = &ended.task
+            && direction == Direction::Outgoing
+            && process != Some(task.id)
+            && !task.name.is_empty()
+        {
+            self.flows.note_opener(&flow, &task.name);
+        }
         self.flows.note_new_connection(&flow, seen);
         self.flows.add_ended(&flow, ended.totals, rated, ended.rtt_micros, round.now.clock);
     }

@@ -292,6 +292,14 @@ impl FlowTable {
         true
     }
 
+    /// Sets [`Flow::opened_by`], unless it is set. So changing programs cause no writes.
+    pub(super) fn note_opener(&mut self, key: &FlowKey, program: &str) {
+        if let Some(entry) = self.flows.get_mut(key).filter(|entry| entry.flow.opened_by.is_none()) {
+            entry.flow.opened_by = Some(program.into());
+            self.has_changed = true;
+        }
+    }
+
     /// Gives a flow the next serial number, and stores it as published.
     fn publish(&mut self, mut entry: FlowEntry) {
         self.last_serial = self.last_serial.wrapping_add(1);

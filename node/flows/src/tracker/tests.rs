@@ -644,6 +644,22 @@ fn rates_cover_the_traffic_since_the_last_computation() {
 }
 
 #[test]
+fn a_flow_names_the_first_short_process_that_has_used_it() {
+    let opened_by = |pids: &[u32], name: &str, server: &str| {
+        let task =
+            Task { id: id(pids[0]), ancestors: pids[1..].iter().map(|pid| id(*pid)).collect(), name: name.into() };
+        EndedConnections { task: Some(task.into()), ..ended(WEB, pids, &format!("172.17.0.2:0 > {server}:80"), 1) }
+    };
+    let mut world = World::new(EndSource::Ebpf);
+    world.round(0.0, &[], vec![opened_by(&[99, 7], "curl", "10.9.9.1"), opened_by(&[7], "nginx", "10.9.9.2")]);
+    world.round(1.0, &[], vec![opened_by(&[98, 7], "wget", "10.9.9.1")]);
+
+    let mut flows = Vec::from_iter(world.tracker.flows.flows());
+    flows.sort_by_key(|flow| flow.key);
+    assert_eq!(Vec::from_iter(flows.iter().map(|flow| flow.opened_by.as_deref())), [Some("curl"), None]);
+}
+
+#[test]
 fn the_nearest_ancestor_in_the_namespace_is_the_successor_of_an_ended_process() {
     let connection = "172.17.0.2:0 > 10.9.9.9:80";
     let on_host = "10.0.0.1:0 > 10.9.9.9:80";

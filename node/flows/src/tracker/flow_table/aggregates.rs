@@ -72,7 +72,7 @@ impl FlowTable {
     pub(super) fn add_to_aggregate(&mut self, entry: Box<FlowEntry>) {
         let key = entry.aggregate_key();
         if !self.flows.contains_key(&key) {
-            let flow = Flow { key, ..entry.flow.clone() };
+            let flow = Flow { key, opened_by: None, ..entry.flow.clone() };
             self.publish(FlowEntry::new(flow, entry.active_at, entry.rated_at, self.timing.flow_removed_after));
         }
         let Some(aggregate) = self.flows.get_mut(&key) else { return };

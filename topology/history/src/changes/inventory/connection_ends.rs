@@ -47,8 +47,9 @@ impl NamedFlow {
             Direction::Outgoing => (local_end, remote),
             Direction::Incoming => (remote, local_end),
         };
-        let program = match local {
-            Endpoint::Process { process, .. } => process.name.clone(),
+        let program = match (&flow.opened_by, local) {
+            (Some(program), _) => program.to_string(),
+            (None, Endpoint::Process { process, .. }) => process.name.clone(),
             _ => String::new(),
         };
         let (_, port) = edge.server_socket;
