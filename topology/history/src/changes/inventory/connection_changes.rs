@@ -124,7 +124,9 @@ impl KnownConnections {
     fn remember(&mut self, flow: &NamedFlow, time: Moment) -> bool {
         let day = time.at.0 / DAY_MS;
         let connection = &flow.connection;
-        let name_key = key_of(&(&connection.client, &connection.server, connection.protocol, connection.port));
+        // Within one host, the server's flow must not make the client's flow known, because only that one is listed.
+        let ends = (&connection.client, &connection.server);
+        let name_key = key_of(&(ends, flow.direction, connection.protocol, connection.port));
         let Some(address) = connection.address else {
             return self.insert(name_key, KeyKind::Name, day).is_none();
         };

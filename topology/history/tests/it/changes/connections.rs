@@ -146,3 +146,18 @@ fn a_connection_over_a_unix_socket_has_no_address() {
     assert_eq!(changes, ["ConnectionNew backup -> db:0"]);
     assert_eq!(peer.response(START).rows.remove(0).connection.unwrap().address, None);
 }
+
+#[test]
+fn a_connection_within_the_host_is_new_also_if_its_server_sees_it_first() {
+    let mut peer = Peer::started();
+    let web = peer.run("shop-web-1", "nginx:1");
+    let db = peer.run("shop-db-1", "postgres:1");
+    peer.listen(&db, "0.0.0.0:5432");
+    peer.pass(5 * MINUTE);
+    let changes = peer.changes_of(|peer| {
+        peer.flow(&db, Direction::Incoming, web.address(), 5432);
+        peer.pass(MINUTE / 30);
+        peer.flow(&web, Direction::Outgoing, db.address(), 5432);
+    });
+    assert_eq!(changes, ["ConnectionNew shop/web -> shop/db:5432"]);
+}
