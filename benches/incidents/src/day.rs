@@ -13,7 +13,6 @@ use topology::model::signal::Signal;
 use crate::expectation::{self, Incident};
 use crate::recording::{Recording, Times};
 use crate::replay;
-use crate::variant::Variant;
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -65,8 +64,7 @@ pub(crate) fn print(name: Option<&str>) -> Result<ExitCode> {
 fn stays_one_problem(incident: &Incident) -> Result<Option<Result<(), String>>> {
     let recording = incident.recording()?;
     let end = recording.times.mended;
-    let outcome =
-        replay::run_with_restart(&lengthened(&recording), Variant::Original, Some(Timestamp(end.0 + RESTART_AFTER_MS)));
+    let outcome = replay::run_with_restart(&lengthened(&recording), Timestamp(end.0 + RESTART_AFTER_MS));
     let last_recorded = outcome.critical_references.iter().rposition(|(at, _)| *at < end);
     let Some([(_, first), later @ ..]) = last_recorded.map(|position| &outcome.critical_references[position..]) else {
         return Ok(None);
@@ -77,7 +75,7 @@ fn stays_one_problem(incident: &Incident) -> Result<Option<Result<(), String>>> 
 /// The facts stay as they were just before the repair, and so do the signals that need no traffic. So a crash loop ends if its container
 /// happened to run then.
 fn lengthened(recording: &Recording) -> Recording {
-    let Times { broken, mended } = recording.times;
+    let mended = recording.times.mended;
     let lengthen = |rounds: &Vec<Round>| {
         let mut rounds = Vec::from_iter(rounds.iter().filter(|round| round.at < mended).cloned());
         let Some(last) = rounds.last().cloned() else { return rounds };
@@ -99,7 +97,7 @@ fn lengthened(recording: &Recording) -> Recording {
         rounds
     };
     Recording {
-        times: Times { broken, mended: Timestamp(u64::MAX) },
+        times: Times { mended: Timestamp(u64::MAX), ..recording.times },
         peers: recording.peers.iter().map(lengthen).collect(),
     }
 }

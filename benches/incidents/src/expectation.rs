@@ -5,12 +5,10 @@ use std::path::{Path, PathBuf};
 use std::{fmt, fs};
 
 use anyhow::{Context, Result, ensure};
-use diagnosis::Problem;
 use regex::Regex;
 use serde::Deserialize;
 
 use crate::recording::Recording;
-use crate::replay::Outcome;
 
 /// How good a diagnosis is. The best is first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -21,7 +19,7 @@ pub(crate) enum Verdict {
     Right,
     /// The subjects are right, but the texts do not say what is wrong with them.
     NoCause,
-    /// The subjects are right in the end, but another one was blamed for a while, or a statement is wrong.
+    /// The subjects are right in the end, but another one was blamed for a while, or a statement is false.
     Misleading,
     WrongSubject,
     TooMany,
@@ -50,11 +48,11 @@ impl fmt::Display for Verdict {
 pub(crate) struct Expected {
     /// Empty for routine work.
     pub(crate) causes: Vec<Cause>,
-    /// Statements that no problem may make, not even a warning.
+    /// Statements that no problem may make.
     wrong: Option<Pattern>,
     /// Whether nothing happens at all, so that even a warning is a false alarm.
     #[serde(default)]
-    is_healthy: bool,
+    pub(crate) is_healthy: bool,
     /// The worst verdict that passes, for an outage that scope does not get right yet.
     #[serde(default)]
     pub(crate) at_least: Verdict,
@@ -66,9 +64,34 @@ pub(crate) struct Cause {
     subject: String,
     /// A second subject that is just as right.
     or: Option<String>,
-    /// Words that name the cause, such as a setting or a limit. The summary, the impact or the evidence must contain them. The name of
-    /// the subject does not count as a match.
+    /// Words that name the cause, such as a setting or a limit, as a person or a log would say them.
     text: Pattern,
+    /// The change that has led to it, if scope can see one. A headline must blame no other.
+    change: Option<Pattern>,
+}
+
+impl Expected {
+    pub(crate) fn is_innocent(&self, name: &str) -> bool {
+        !self.causes.iter().any(|cause| cause.has_subject(name))
+    }
+
+    pub(crate) fn is_wrong(&self, sentence: &str) -> bool {
+        self.wrong.as_ref().is_some_and(|Pattern(wrong)| wrong.is_match(sentence))
+    }
+}
+
+impl Cause {
+    pub(crate) fn has_subject(&self, name: &str) -> bool {
+        self.subject == name || self.or.as_deref() == Some(name)
+    }
+
+    pub(crate) fn is_named_in(&self, sentence: &str) -> bool {
+        self.text.0.is_match(sentence)
+    }
+
+    pub(crate) fn is_change(&self, words: &str) -> bool {
+        self.change.as_ref().is_some_and(|Pattern(change)| change.is_match(words))
+    }
 }
 
 #[derive(Debug, Deserialize)]
@@ -109,44 +132,15 @@ pub(crate) fn all(wanted: &str) -> Result<Vec<Incident>> {
 }
 
 impl Incident {
+    pub(crate) fn lab(&self) -> &str {
+        self.name.split('/').next().unwrap_or_default()
+    }
+
     pub(crate) fn is_routine(&self) -> bool {
         self.expected.causes.is_empty()
     }
 
     pub(crate) fn recording(&self) -> Result<Recording> {
         Recording::read(&self.file).with_context(|| self.file.display().to_string())
-    }
-
-    pub(crate) fn verdict(&self, outcome: &Outcome) -> Verdict {
-        let causes = &self.expected.causes;
-        let critical: Vec<&Problem> = outcome.critical().collect();
-        let original = |text: &str| outcome.renaming.undo(text);
-        let says = |problem: &Problem, Pattern(pattern): &Pattern| {
-            let sentences = problem.evidence.iter().chain([&problem.summary, &problem.impact]);
-            sentences
-                .map(|sentence| original(&sentence.replace(&format!("{} ", problem.subject), "")))
-                .any(|text| pattern.is_match(&text))
-        };
-        let is_subject =
-            |cause: &Cause, name: &str| cause.or.iter().chain([&cause.subject]).any(|right| *right == original(name));
-        let has_subject = |cause: &Cause, problem: &Problem| is_subject(cause, &problem.subject);
-        let has_text = |cause: &Cause, problem: &Problem| has_subject(cause, problem) && says(problem, &cause.text);
-        let has_blamed_another = outcome.blamed.iter().any(|name| !causes.iter().any(|cause| is_subject(cause, name)));
-        let is_wrong = |problem| self.expected.wrong.as_ref().is_some_and(|wrong| says(problem, wrong));
-        let all_have = |has: &dyn Fn(&Cause, &Problem) -> bool| {
-            causes.iter().all(|cause| critical.iter().any(|problem| has(cause, problem)))
-        };
-        match outcome.critical_in_hindsight {
-            _ if self.expected.is_healthy && outcome.warnings_in_hindsight > 0 => Verdict::FalseAlarm,
-            0 if causes.is_empty() => Verdict::Right,
-            _ if causes.is_empty() => Verdict::FalseAlarm,
-            _ if outcome.problems.is_empty() => Verdict::Missed,
-            _ if critical.is_empty() => Verdict::WarningOnly,
-            count if count.max(outcome.most_critical_at_once) > causes.len() => Verdict::TooMany,
-            _ if !all_have(&has_subject) => Verdict::WrongSubject,
-            _ if has_blamed_another || outcome.problems.iter().any(is_wrong) => Verdict::Misleading,
-            _ if !all_have(&has_text) => Verdict::NoCause,
-            _ => Verdict::Right,
-        }
     }
 }

@@ -87,7 +87,7 @@ impl Corpus {
         let recording = incident.recording()?;
         let mut corpus =
             Self { start: recording.times.mended, hosts: Vec::new(), facts: Vec::new(), values: BTreeMap::new() };
-        for (id, host) in replay::run(&recording, Variant::Original).cluster.hosts() {
+        for (id, host) in replay::run(&recording, &incident.expected, Variant::Original).cluster.hosts() {
             let keys = host.graph.changed_keys(&HostGraph::new(id.clone()));
             corpus.add(id, keys.iter().filter_map(|key| host.graph.fact(key)));
         }

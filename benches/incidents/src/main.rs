@@ -2,8 +2,10 @@
 
 mod archive;
 mod day;
+mod distraction;
 mod expectation;
 mod fuzz;
+mod marks;
 mod recording;
 mod replay;
 mod score;
@@ -25,14 +27,14 @@ const USAGE: &str = "usage: incidents [NAME]        replays the recordings whose
        incidents day [NAME]    lets their outages, or some selected ones, go on for a day
        incidents verdicts      prints only the verdict of each recording, without variants
        incidents fuzz CASES [NAME]   changes their facts at random, CASES times each, and looks for panics
-       incidents cut BEGIN BROKEN MENDED END OUTPUT ROUNDS...   makes a recording from the files of --record-diagnosis; times are in ms";
+       incidents cut BEGIN SCORED BROKEN MENDED END OUTPUT ROUNDS...   makes a recording from the files of --record-diagnosis; times are in ms";
 
 fn main() -> Result<ExitCode> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     match Vec::from_iter(arguments.iter().map(String::as_str))[..] {
-        ["cut", begin, broken, mended, end, output, ref inputs @ ..] => {
+        ["cut", begin, scored, broken, mended, end, output, ref inputs @ ..] => {
             let time = |text: &str| text.parse().map(Timestamp);
-            let times = Times { broken: time(broken)?, mended: time(mended)? };
+            let times = Times { scored: time(scored)?, broken: time(broken)?, mended: time(mended)? };
             let inputs: Vec<PathBuf> = inputs.iter().map(PathBuf::from).collect();
             Recording::cut(&inputs, time(begin)?..time(end)?, times)?.write(Path::new(output))?;
         }

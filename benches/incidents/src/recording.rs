@@ -4,21 +4,26 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use diagnosis::recording::{Recorder, Round};
 use serde::{Deserialize, Serialize};
 use topology::cluster::ClusterWriter;
-use topology::model::fact::Site;
+use topology::model::fact::{Container, Site};
 use topology::model::graph::HostGraph;
 use topology::model::signal::Signal;
-use topology::{Netns, Timestamp};
+use topology::model::workload::has_log;
+use topology::{Cluster, Netns, Timestamp};
 
 use crate::archive::Archive;
 
 /// When the lab began and ended the outage.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Times {
+    /// The score begins here. Earlier rounds have other outages and their repairs.
+    #[serde(default)]
+    pub(crate) scored: Timestamp,
     pub(crate) broken: Timestamp,
     pub(crate) mended: Timestamp,
 }
@@ -47,6 +52,15 @@ impl Recording {
         Ok(Self { times, peers: rounds.chunk_by(|one, next| one.peer == next.peer).map(<[_]>::to_vec).collect() })
     }
 
+    /// Whether it has the logs of all containers that ran when the outage began. Old recordings have only those of the suspects.
+    pub(crate) fn has_all_logs(&self) -> bool {
+        self.peers.iter().all(|rounds| {
+            let cluster = cluster_at(rounds, self.times.broken);
+            let mut running = cluster.host(&rounds[0].peer).into_iter().flat_map(|own| applications(&own.graph));
+            running.all(|container| rounds[0].logs.iter().any(|log| log.container == container.id))
+        })
+    }
+
     pub(crate) fn write(&self, path: &Path) -> Result<()> {
         let mut text = serde_json::to_string(&self.times)? + "\n";
         for round in self.peers.iter().flatten() {
@@ -54,6 +68,19 @@ impl Recording {
         }
         fs::write(path, zstd::encode_all(text.as_bytes(), 19)?).with_context(|| path.display().to_string())
     }
+}
+
+/// The running containers that come from an image.
+pub(crate) fn applications(graph: &HostGraph) -> impl Iterator<Item = &Container> {
+    let containers = graph.containers.values().map(Arc::as_ref);
+    containers.filter(|it| it.state.has_processes() && has_log(it) && !it.image.is_empty())
+}
+
+/// The facts that a peer has had just before a time.
+pub(crate) fn cluster_at(rounds: &[Round], at: Timestamp) -> Cluster {
+    let mut writer = ClusterWriter::default();
+    rounds.iter().take_while(|round| round.at < at).for_each(|round| round.apply(&mut writer));
+    writer.cluster()
 }
 
 /// Records the rounds of a period again, so that the first one has all facts and all logs.

@@ -12,7 +12,8 @@ use topology::model::graph::FactChange;
 use topology::{Cluster, FactKey, HostId, Timestamp, Timing};
 
 use crate::archive::Archive;
-use crate::recording::Recording;
+use crate::expectation::Expected;
+use crate::recording::{Recording, Times};
 use crate::traffic::failed_visits;
 use crate::variant::{Renaming, Variant};
 
@@ -36,16 +37,53 @@ pub(crate) struct Outcome {
     pub(crate) is_stuck: bool,
     /// The subjects of all critical problems that were old enough for a notification, at any time.
     pub(crate) blamed: BTreeSet<String>,
+    /// These problems, once for each of their headlines, and without quotes from logs.
+    pub(crate) claims: Vec<Problem>,
     /// Each new set of the references of the critical problems, with its time.
     pub(crate) critical_references: Vec<(Timestamp, BTreeSet<String>)>,
     /// Each new list of problems, with its time.
     pub(crate) story: String,
+    /// The last list of the story.
+    told: String,
     pub(crate) renaming: Renaming,
 }
 
 impl Outcome {
     pub(crate) fn critical(&self) -> impl Iterator<Item = &Problem> {
         self.problems.iter().filter(|problem| is_critical(problem))
+    }
+
+    fn note_notifications(&mut self, tracker: &Tracker) {
+        let firing = tracker.outages().iter().filter(|outage| outage.phase == Phase::Firing);
+        for problem in firing.filter_map(|outage| outage.current.as_ref()).filter(|problem| is_critical(problem)) {
+            self.blamed.insert(problem.subject.clone());
+            if !self.claims.iter().any(|claim| claim.summary == problem.summary) {
+                self.claims.push(problem.clone());
+            }
+        }
+    }
+
+    fn note_problems(&mut self, at: Timestamp, times: Times, problems: Vec<Problem>, cluster: Cluster) {
+        let seconds = times.broken.seconds_until(at);
+        let critical = Vec::from_iter(problems.iter().filter(|problem| is_critical(problem)));
+        self.is_stuck = !critical.is_empty();
+        self.critical_after_s = self.critical_after_s.or(self.is_stuck.then_some(seconds));
+        self.most_critical_at_once = self.most_critical_at_once.max(critical.len());
+        let references = critical.iter().map(|problem| problem.reference.clone()).collect();
+        if self.critical_references.last().is_none_or(|(_, last)| *last != references) {
+            self.critical_references.push((at, references));
+        }
+
+        let text: String = problems.iter().map(in_words).collect();
+        if text != self.told {
+            let stage = if at < times.mended { "" } else { ", after the repair" };
+            writeln!(self.story, "  {seconds} s{stage}\n{text}").expect("a string has room");
+            self.told = text;
+        }
+        if at < times.mended {
+            self.problems = problems;
+            self.cluster = cluster;
+        }
     }
 }
 
@@ -63,15 +101,18 @@ struct Peer {
     inbox: VecDeque<(Timestamp, HostId, Vec<FactChange>)>,
 }
 
-pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
-    run_with_restart(recording, variant, None)
+pub(crate) fn run(recording: &Recording, expected: &Expected, variant: Variant) -> Outcome {
+    let outcome = replay(&variant.of(recording, expected), variant.mesh_delay_ms(), None);
+    Outcome { renaming: variant.renaming(recording), ..outcome }
 }
 
-/// Like [`run`], but each peer also restarts at a time.
-pub(crate) fn run_with_restart(recording: &Recording, variant: Variant, restart_at: Option<Timestamp>) -> Outcome {
-    let mut outcome = Outcome { renaming: variant.renaming(recording), ..Outcome::default() };
-    let recording = &*variant.of(recording);
-    outcome.failed_visits = failed_visits(recording);
+/// Replays the recording as it is, but each peer also restarts at a time.
+pub(crate) fn run_with_restart(recording: &Recording, restart_at: Timestamp) -> Outcome {
+    replay(recording, 0, Some(restart_at))
+}
+
+fn replay(recording: &Recording, mesh_delay_ms: u64, restart_at: Option<Timestamp>) -> Outcome {
+    let mut outcome = Outcome { failed_visits: failed_visits(recording), ..Outcome::default() };
     let mut peers: Vec<Peer> = recording.peers.iter().map(|rounds| Peer::new(rounds)).collect();
     let mut rounds: Vec<_> = recording
         .peers
@@ -82,7 +123,6 @@ pub(crate) fn run_with_restart(recording: &Recording, variant: Variant, restart_
     rounds.sort_by_key(|(_, round)| round.at);
 
     let mut tracker = Tracker::default();
-    let mut told = String::new();
     for (position, round) in rounds {
         let peer = &mut peers[position];
         let is_due = restart_at.is_some_and(|at| peer.started_at < at && at <= round.at);
@@ -104,39 +144,25 @@ pub(crate) fn run_with_restart(recording: &Recording, variant: Variant, restart_
         }
         let changes = peer.publish();
         for other in peers.iter_mut().filter(|other| other.id != round.peer && !changes.is_empty()) {
-            other.inbox.push_back((Timestamp(now.at.0 + variant.mesh_delay_ms()), round.peer.clone(), changes.clone()));
+            other.inbox.push_back((Timestamp(now.at.0 + mesh_delay_ms), round.peer.clone(), changes.clone()));
         }
         if position > 0 {
             continue;
         }
         let cluster = peers[0].cluster.cluster();
         tracker.observe(now, &cluster, &diagnose(&cluster), &Silences::default());
+        if now.at < recording.times.scored {
+            continue;
+        }
         let mut current = tracker.current();
         current.iter_mut().for_each(|problem| add_quotes(problem, &peers));
-        let seconds = recording.times.broken.seconds_until(now.at);
-        let critical = current.iter().filter(|problem| is_critical(problem)).count();
-        outcome.critical_after_s = outcome.critical_after_s.or((critical > 0).then_some(seconds));
-        let references = current.iter().filter(|it| is_critical(it)).map(|it| it.reference.clone()).collect();
-        if outcome.critical_references.last().is_none_or(|(_, last)| *last != references) {
-            outcome.critical_references.push((now.at, references));
-        }
-        outcome.is_stuck = critical > 0;
-        outcome.most_critical_at_once = outcome.most_critical_at_once.max(critical);
-        let firing = tracker.outages().iter().filter(|outage| outage.phase == Phase::Firing);
-        let notified = firing.filter_map(|outage| outage.current.as_ref()).filter(|problem| is_critical(problem));
-        outcome.blamed.extend(notified.map(|problem| problem.subject.clone()));
-        let text: String = current.iter().map(in_words).collect();
-        if std::mem::replace(&mut told, text) != told {
-            let stage = if now.at < recording.times.mended { "" } else { ", after the repair" };
-            writeln!(outcome.story, "  {seconds} s{stage}\n{told}").expect("a string has room");
-        }
-        if now.at < recording.times.mended {
-            outcome.problems = current;
-            outcome.cluster = cluster;
-        }
+        outcome.note_notifications(&tracker);
+        outcome.note_problems(now.at, recording.times, current, cluster);
     }
-    outcome.critical_in_hindsight = tracker.saved().iter().filter(|problem| is_critical(problem)).count();
-    outcome.warnings_in_hindsight = tracker.outages().len() - outcome.critical_in_hindsight;
+    let is_scored = |problem: &&Problem| problem.until.is_none_or(|until| until >= recording.times.scored);
+    outcome.critical_in_hindsight = tracker.saved().iter().filter(is_scored).filter(|it| is_critical(it)).count();
+    let unscored = tracker.saved().iter().filter(|problem| !is_scored(problem)).count();
+    outcome.warnings_in_hindsight = tracker.outages().len() - unscored - outcome.critical_in_hindsight;
     outcome
 }
 
@@ -213,7 +239,8 @@ fn is_critical(problem: &Problem) -> bool {
 
 fn in_words(problem: &Problem) -> String {
     let Problem { severity, summary, impact, path, suspects, .. } = problem;
-    let evidence: String = problem.evidence.iter().map(|line| format!("      - {line}\n")).collect();
+    let lines = problem.evidence.iter().chain(problem.changes.iter().map(|change| &change.text));
+    let evidence: String = lines.map(|line| format!("      - {line}\n")).collect();
     format!(
         "    {severity:?}: {summary}. {impact}\n{evidence}      path: {}; suspects: {}\n",
         path.join(" < "),

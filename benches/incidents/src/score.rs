@@ -1,11 +1,13 @@
 //! Replays the recordings in their variants, and prints how good the diagnoses are.
 
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use anyhow::Result;
 use rayon::prelude::*;
 
 use crate::expectation::{self, Incident, Verdict};
+use crate::marks::Marks;
 use crate::replay::{self, Outcome};
 use crate::variant::Variant;
 
@@ -14,12 +16,13 @@ struct Run<'a> {
     incident: &'a Incident,
     variant: Variant,
     outcome: Outcome,
-    verdict: Verdict,
+    marks: Marks,
+    has_all_logs: bool,
 }
 
 impl Run<'_> {
     fn is_worse_than_expected(&self) -> bool {
-        self.verdict > self.incident.expected.at_least
+        self.marks.verdict > self.incident.expected.at_least
     }
 
     /// With other evidence, a worse diagnosis only lowers the score. A false alarm always fails.
@@ -28,7 +31,7 @@ impl Run<'_> {
     }
 
     fn title(&self) -> String {
-        format!("{}, {}: {}", self.incident.name, self.variant, self.verdict)
+        format!("{}, {}: {}", self.incident.name, self.variant, self.marks.verdict)
     }
 }
 
@@ -42,12 +45,27 @@ pub(crate) fn print(name: &str) -> Result<ExitCode> {
     for run in runs.iter().filter(|run| run.is_worse_than_expected()) {
         println!("{}: {}", if run.has_failed() { "FAILED" } else { "worse" }, run.title());
     }
-    println!("\n{:28} OUTAGES NOTICED SUBJECT RIGHT SECONDS STUCK WARNINGS   ROUTINE ALARMS WARNINGS", "VARIANT");
-    Variant::ALL.into_iter().for_each(|variant| print_score(variant, &runs));
+    for run in runs.iter().filter(|run| run.variant == Variant::Original) {
+        run.marks.false_statements.iter().for_each(|statement| println!("{} {statement}", run.incident.name));
+    }
+
+    print_heading("LAB, AS RECORDED");
+    let originals = runs.iter().filter(|run| run.variant == Variant::Original);
+    for lab in BTreeSet::from_iter(incidents.iter().map(Incident::lab)) {
+        print_score(lab, originals.clone().filter(|run| run.incident.lab() == lab));
+    }
+    print_heading("ALL RECORDINGS");
+    for variant in Variant::ALL {
+        print_score(&variant.to_string(), runs.iter().filter(|run| run.variant == variant));
+    }
+    print_heading("THOSE WITH ALL LOGS");
+    for variant in [Variant::Original, Variant::Deployment, Variant::SharedEdit, Variant::NoisyLogs] {
+        print_score(&variant.to_string(), runs.iter().filter(|run| run.variant == variant && run.has_all_logs));
+    }
 
     let quiet = runs.iter().filter(|run| run.variant == Variant::FewRequests && !run.incident.is_routine());
     let visible = Vec::from_iter(quiet.filter(|run| run.outcome.failed_visits >= 3));
-    let noticed = visible.iter().filter(|run| run.verdict <= Verdict::TooMany).count();
+    let noticed = visible.iter().filter(|run| run.marks.is_noticed).count();
     println!(
         "\n{}, {} outages still have three failed visits, and {noticed} of them are noticed",
         Variant::FewRequests,
@@ -60,7 +78,7 @@ pub(crate) fn print(name: &str) -> Result<ExitCode> {
 /// Prints one line for each recording, for `scripts/ablate.mjs`.
 pub(crate) fn print_verdicts() -> Result<()> {
     for run in run_all(&expectation::all("")?, &[Variant::Original])? {
-        println!("{} {}", run.incident.name, run.verdict);
+        println!("{} {}", run.incident.name, run.marks.verdict);
     }
     Ok(())
 }
@@ -70,6 +88,7 @@ pub(crate) fn print_stories(name: &str) -> Result<()> {
     for run in run_all(&expectation::all(name)?, &Variant::ALL)? {
         if run.variant == Variant::Original || run.is_worse_than_expected() {
             println!("{}\n{}", run.title(), run.outcome.story);
+            run.marks.false_statements.iter().for_each(|statement| println!("  It {statement}"));
         }
     }
     Ok(())
@@ -78,9 +97,10 @@ pub(crate) fn print_stories(name: &str) -> Result<()> {
 fn run_all<'a>(incidents: &'a [Incident], variants: &[Variant]) -> Result<Vec<Run<'a>>> {
     let run_variants = |incident: &'a Incident| {
         let recording = incident.recording()?;
+        let has_all_logs = recording.has_all_logs();
         let run = |&variant: &Variant| {
-            let outcome = replay::run(&recording, variant);
-            Run { incident, variant, verdict: incident.verdict(&outcome), outcome }
+            let outcome = replay::run(&recording, &incident.expected, variant);
+            Run { incident, variant, marks: Marks::new(&incident.expected, &outcome), outcome, has_all_logs }
         };
         Ok(variants.iter().map(run).collect())
     };
@@ -88,11 +108,11 @@ fn run_all<'a>(incidents: &'a [Incident], variants: &[Variant]) -> Result<Vec<Ru
     Ok(runs.into_iter().flatten().collect())
 }
 
-fn print_row(Run { incident, outcome, verdict, .. }: &Run<'_>) {
+fn print_row(Run { incident, outcome, marks, .. }: &Run<'_>) {
     println!(
         "{:34} {:13} {:8} {:8} {:>7}  {}",
         incident.name,
-        verdict.to_string(),
+        marks.verdict.to_string(),
         outcome.critical_in_hindsight,
         outcome.warnings_in_hindsight,
         outcome.critical_after_s.map(|seconds| seconds.to_string()).unwrap_or_default(),
@@ -100,26 +120,29 @@ fn print_row(Run { incident, outcome, verdict, .. }: &Run<'_>) {
     );
 }
 
-fn print_score(variant: Variant, runs: &[Run<'_>]) {
-    let (routine, outages): (Vec<_>, Vec<_>) =
-        runs.iter().filter(|run| run.variant == variant).partition(|run| run.incident.is_routine());
-    let at_least = |verdict| outages.iter().filter(|run| run.verdict <= verdict).count();
-    let warnings = |runs: &[&Run<'_>]| runs.iter().map(|run| run.outcome.warnings_in_hindsight).sum::<usize>();
+fn print_heading(title: &str) {
+    println!("\n{title:28} OUTAGES NOTICED SUBJECT HEADLINE CAUSE FALSE RIGHT SECONDS STUCK   ROUTINE ALARMS WARNINGS");
+}
+
+fn print_score<'a>(title: &str, runs: impl Iterator<Item = &'a Run<'a>>) {
+    let (routine, outages): (Vec<_>, Vec<_>) = runs.partition(|run| run.incident.is_routine());
+    let count = |has_mark: fn(&Marks) -> bool| outages.iter().filter(|run| has_mark(&run.marks)).count();
     let mut seconds: Vec<u64> = outages.iter().filter_map(|run| run.outcome.critical_after_s).collect();
     seconds.sort_unstable();
     println!(
-        "{:28} {:7} {:7} {:7} {:5} {:>7} {:5} {:8}   {:7} {:6} {:8}",
-        variant.to_string(),
+        "{title:28} {:7} {:7} {:7} {:8} {:5} {:5} {:5} {:>7} {:5}   {:7} {:6} {:8}",
         outages.len(),
-        at_least(Verdict::TooMany),
-        at_least(Verdict::Misleading),
-        at_least(Verdict::Right),
+        count(|marks| marks.is_noticed),
+        count(|marks| marks.has_subject),
+        count(|marks| marks.has_cause_in_headline),
+        count(|marks| marks.has_cause),
+        count(|marks| !marks.false_statements.is_empty()),
+        count(|marks| marks.verdict == Verdict::Right),
         seconds.get(seconds.len() / 2).map(u64::to_string).unwrap_or_default(),
         outages.iter().filter(|run| run.outcome.is_stuck).count(),
-        warnings(&outages),
         routine.len(),
-        routine.iter().filter(|run| run.verdict == Verdict::FalseAlarm).count(),
-        warnings(&routine),
+        routine.iter().filter(|run| run.marks.verdict == Verdict::FalseAlarm).count(),
+        routine.iter().map(|run| run.outcome.warnings_in_hindsight).sum::<usize>(),
     );
 }
 

@@ -65,7 +65,7 @@ pub(crate) fn lose_samples(round: &mut Round) {
 
 /// The highest number of failed visits during the outage, on any port that had none before. This does not use the detector.
 pub(crate) fn failed_visits(recording: &Recording) -> usize {
-    let Times { broken, mended } = recording.times;
+    let Times { broken, mended, .. } = recording.times;
     let mut visits = BTreeMap::<_, Vec<Timestamp>>::new();
     for round in recording.peers.iter().flatten().filter(|round| round.at < mended) {
         for signal in &round.signals {

@@ -18,8 +18,9 @@ use topology::model::signal::Signal;
 use topology::model::workload::labels::{POD_NAME, POD_NAMESPACE};
 use topology::model::workload::{Workload, is_monitor};
 
+use crate::expectation::Expected;
 use crate::recording::Recording;
-use crate::traffic;
+use crate::{distraction, traffic};
 
 /// All times move by this many milliseconds, which is no multiple of a round or a minute.
 const SHIFT_MS: u64 = 400 * 86_400_000 + 37_777;
@@ -57,6 +58,12 @@ pub(crate) enum Variant {
     FewRequests,
     ManyRequests,
     LostSamples,
+    /// An innocent workload gets a new image just before the outage.
+    Deployment,
+    /// A file that all containers mount is edited just before the outage.
+    SharedEdit,
+    /// Each log has a steady trickle of varied errors.
+    NoisyLogs,
 }
 
 impl fmt::Display for Variant {
@@ -69,12 +76,15 @@ impl fmt::Display for Variant {
             Self::FewRequests => "with a tenth of the requests",
             Self::ManyRequests => "with ten times the requests",
             Self::LostSamples => "with lost samples",
+            Self::Deployment => "with a harmless deployment",
+            Self::SharedEdit => "with an edited shared file",
+            Self::NoisyLogs => "with noisy logs",
         })
     }
 }
 
 impl Variant {
-    pub(crate) const ALL: [Self; 7] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::Original,
         Self::ShiftedTimes,
         Self::ReorderedHosts,
@@ -82,14 +92,17 @@ impl Variant {
         Self::FewRequests,
         Self::ManyRequests,
         Self::LostSamples,
+        Self::Deployment,
+        Self::SharedEdit,
+        Self::NoisyLogs,
     ];
 
     /// Whether the detectors see other evidence than in the lab, so that they may fairly come to another result.
     pub(crate) fn changes_evidence(self) -> bool {
-        matches!(self, Self::FewRequests | Self::ManyRequests | Self::LostSamples)
+        !matches!(self, Self::Original | Self::ShiftedTimes | Self::ReorderedHosts | Self::OtherNames)
     }
 
-    pub(crate) fn of(self, recording: &Recording) -> Cow<'_, Recording> {
+    pub(crate) fn of<'a>(self, recording: &'a Recording, expected: &Expected) -> Cow<'a, Recording> {
         let changed = |change: &dyn Fn(&str, &mut Value)| {
             // Most signals are about requests, and these have neither times nor names.
             let signal = |signal: &Signal| {
@@ -106,16 +119,21 @@ impl Variant {
             let peers = recording.peers.iter().map(|rounds| rounds.iter().map(round).collect());
             Cow::Owned(Recording { times: edited(&recording.times, change), peers: peers.collect() })
         };
-        let with_traffic = |change: fn(&mut Round)| {
+        let with = |change: &dyn Fn(&mut Recording)| {
             let mut recording = recording.clone();
-            recording.peers.iter_mut().flatten().for_each(change);
+            change(&mut recording);
             Cow::Owned(recording)
         };
+        let with_traffic =
+            |change: fn(&mut Round)| with(&|recording| recording.peers.iter_mut().flatten().for_each(change));
         match self {
             Self::Original => Cow::Borrowed(recording),
             Self::FewRequests => with_traffic(traffic::thin_out),
             Self::ManyRequests => with_traffic(traffic::multiply),
             Self::LostSamples => with_traffic(traffic::lose_samples),
+            Self::Deployment => with(&|recording| distraction::deploy(recording, |name| expected.is_innocent(name))),
+            Self::SharedEdit => with(&distraction::edit_shared_file),
+            Self::NoisyLogs => with(&distraction::add_noise),
             Self::ShiftedTimes => changed(&|_, value| {
                 if let Some(time) = value.as_u64().filter(|number| TIMES.contains(number)) {
                     *value = (time + SHIFT_MS).into();

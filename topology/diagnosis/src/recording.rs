@@ -58,7 +58,7 @@ pub struct HostChanges {
     pub facts: Vec<Fact>,
     /// The keys of removed facts.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    removed: Vec<String>,
+    pub removed: Vec<String>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     settings: BTreeMap<ContainerId, Settings>,
     #[serde(skip_serializing_if = "Option::is_none")]
