@@ -159,7 +159,9 @@ fn replay(recording: &Recording, mesh_delay_ms: u64, restart_at: Option<Timestam
         outcome.note_notifications(&tracker);
         outcome.note_problems(now.at, recording.times, current, cluster);
     }
-    let is_scored = |problem: &&Problem| problem.until.is_none_or(|until| until >= recording.times.scored);
+    // The problem of an earlier outage counts only if it outlasts this one.
+    let Times { scored, mended, .. } = recording.times;
+    let is_scored = |problem: &&Problem| problem.since >= scored || problem.until.is_none_or(|until| until >= mended);
     outcome.critical_in_hindsight = tracker.saved().iter().filter(is_scored).filter(|it| is_critical(it)).count();
     let unscored = tracker.saved().iter().filter(|problem| !is_scored(problem)).count();
     outcome.warnings_in_hindsight = tracker.outages().len() - unscored - outcome.critical_in_hindsight;
