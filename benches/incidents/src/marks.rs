@@ -15,18 +15,18 @@ const LINES: usize = 5;
 /// The part of a headline that blames a change.
 static BLAME: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\b(since|because)\b.*").expect("it is valid"));
 
-/// What one replay has got right. With several causes, each mark needs all of them.
+/// The score of one replay. If an outage has several causes, a `has_` field is true only if it holds for every cause.
 #[derive(Debug)]
 pub(crate) struct Marks {
     /// A problem is critical just before the repair.
     pub(crate) is_noticed: bool,
-    /// The subject is among the suspects of a problem, which may be a warning.
+    /// The true subject is among the suspects of a problem, which may be a warning.
     pub(crate) has_subject: bool,
-    /// Such a problem has the cause in its headline.
+    /// A problem that suspects the true subject names the cause in its headline.
     pub(crate) has_cause_in_headline: bool,
-    /// Such a problem has the cause in its headline or in its first lines.
+    /// A problem that suspects the true subject names the cause in its headline, or in the five lines below it.
     pub(crate) has_cause: bool,
-    /// Those of all [claims](Outcome::claims), also after the repair.
+    /// The false statements in all [claims](Outcome::claims), including those after the repair.
     pub(crate) false_statements: Vec<String>,
     pub(crate) verdict: Verdict,
 }
@@ -74,7 +74,7 @@ impl Marks {
     }
 }
 
-/// What a person sees of a problem at first, with the names of the lab.
+/// The part of a problem that a person reads first. Names that a variant has replaced are restored, so that the expectations match.
 struct Screen {
     subject: String,
     /// Empty if scope is sure of the subject.

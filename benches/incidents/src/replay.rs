@@ -37,13 +37,13 @@ pub(crate) struct Outcome {
     pub(crate) is_stuck: bool,
     /// The subjects of all critical problems that were old enough for a notification, at any time.
     pub(crate) blamed: BTreeSet<String>,
-    /// These problems, once for each of their headlines, and without quotes from logs.
+    /// The critical problems that were old enough for a notification: one for each distinct headline, without quotes from logs.
     pub(crate) claims: Vec<Problem>,
     /// Each new set of the references of the critical problems, with its time.
     pub(crate) critical_references: Vec<(Timestamp, BTreeSet<String>)>,
     /// Each new list of problems, with its time.
     pub(crate) story: String,
-    /// The last list of the story.
+    /// The list of problems that was last added to `story`.
     told: String,
     pub(crate) renaming: Renaming,
 }

@@ -182,7 +182,7 @@ impl Detector {
         self.unresolved.silences = silences;
     }
 
-    /// Continues with what was [usual](Self::usual) before a restart.
+    /// Continues with the [baselines](Self::saved_baselines) from before a restart.
     pub fn restore_baselines(&mut self, usual: Baselines) {
         self.requests.restore(usual.requests);
         self.anomalies = usual.traffic;

@@ -4,7 +4,7 @@
 //! types + routes of `ui` ── make api ──▶ openapi.json ──▶ types of the page, checks of its mock, schemathesis
 //! ```
 //!
-//! [`topology`] and [`history`] define the nodes, edges and rows in the responses, because they create them. A field may be added, but
+//! [`topology`] defines the nodes, edges and rows in the responses. A field may be added, but
 //! not renamed or removed. A new field needs `#[serde(default)]`, because clients also read the responses of the previous release.
 #![forbid(unsafe_code)]
 

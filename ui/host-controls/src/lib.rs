@@ -79,7 +79,7 @@ pub trait HostControls: Send + Sync + 'static {
         refuse()
     }
 
-    /// The messages from the log of a container that explain a problem. They outlast both. See [`diagnosis::QuotedLog`].
+    /// The messages from the log of a container that explain a problem. They outlast both. See [`topology::problem::QuotedLog`].
     fn quote(&self, _id: &str, _number: u64) -> Option<Vec<QuotedMessage>> {
         None
     }

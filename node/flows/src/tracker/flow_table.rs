@@ -292,7 +292,7 @@ impl FlowTable {
         true
     }
 
-    /// Sets [`Flow::opened_by`], unless it is set. So changing programs cause no writes.
+    /// Sets [`Flow::opened_by`], unless it is already set, so that later programs do not rewrite the fact.
     pub(super) fn note_opener(&mut self, key: &FlowKey, program: &str) {
         if let Some(entry) = self.flows.get_mut(key).filter(|entry| entry.flow.opened_by.is_none()) {
             entry.flow.opened_by = Some(program.into());

@@ -1,5 +1,5 @@
 //! Sockets of the network namespace that the calling thread is in, from the kernel's sock_diag(7) interface. [`dump`] lists
-//! them, [`parse`] reads the bytes of a dump, and [`destroyed`] reports sockets that were closed.
+//! them, [`parse`] reads the bytes of a dump, and [`destroyed`](crate::destroyed) reports sockets that were closed.
 //!
 //! TCP sockets are requested with `TCPDIAG_GETSOCK`, the oldest request of the interface. Unlike `SOCK_DIAG_BY_FAMILY`, it
 //! returns IPv4 and IPv6 sockets in one dump. The kernel has one table of connections for the whole machine, and each dump
@@ -29,7 +29,7 @@ pub use reader::{confirm_directions, dump, refresh};
 pub use request::SocketQuery;
 
 /// Maximum number of sockets of each kind (listeners, TCP connections, UDP and Unix sockets) that are read per namespace. Above this
-/// number, the scan reports [`NetnsProblem::Truncated`].
+/// number, the scan reports [`Truncated`](crate::netns::NetnsProblem::Truncated).
 pub const NETNS_SOCKETS_MAX: usize = 100_000;
 
 /// One end of a connection, or a listener.

@@ -124,7 +124,7 @@ impl KnownConnections {
     fn remember(&mut self, flow: &NamedFlow, time: Moment) -> bool {
         let day = time.at.0 / DAY_MS;
         let connection = &flow.connection;
-        // Within one host, the server's flow must not make the client's flow known, because only that one is listed.
+        // A connection within one host has two flows, and only the client's is listed. So the key includes the direction.
         let ends = (&connection.client, &connection.server);
         let name_key = key_of(&(ends, flow.direction, connection.protocol, connection.port));
         let Some(address) = connection.address else {
