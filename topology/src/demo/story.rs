@@ -5,8 +5,8 @@ use std::ops::Range;
 use super::container::{DemoContainer, address};
 use super::{Demo, DemoHost, Setup};
 use crate::model::fact::{
-    Change, ChangeAction, Degradation, Dependency, Difference, Fact, FailingEdge, Failure, LogNote, ResourceLimits,
-    Symptom, SymptomEndpoint, SymptomKind, Traffic, Visibility, WorkloadReport, Worse,
+    Change, ChangeAction, Degradation, Dependency, Fact, FailingEdge, Failure, LogNote, ResourceLimits,
+    SettingDifference, Symptom, SymptomEndpoint, SymptomKind, Traffic, Visibility, WorkloadReport, Worse,
 };
 use crate::model::id::Timestamp;
 use crate::model::kind::Kind;
@@ -142,12 +142,12 @@ impl Demo {
             traffic: Traffic::Steady,
         }));
         if container.image() == SLOW_IMAGE {
-            let image = Difference::Image(container.service.image.into(), SLOW_IMAGE.into());
+            let image = SettingDifference::Image(container.service.image.into(), SLOW_IMAGE.into());
             report.changes.push(Change::new(since, ChangeAction::Replaced, vec![image]));
         }
         if container.exit().is_some() {
             let (_, at) = self.setup.scene_at(Timestamp(since.0.saturating_sub(1)));
-            let limits = Difference::Limits(Box::new(SEARCH_LIMITS.map(memory_limit)));
+            let limits = SettingDifference::Limits(Box::new(SEARCH_LIMITS.map(memory_limit)));
             report.changes.push(Change::new(at, ChangeAction::Updated, vec![limits]));
             let class = Kind::OutOfMemory;
             report.logs.push(LogNote {

@@ -31,7 +31,7 @@ use crate::model::id::{ContainerId, ImageId, Netns, ProcessId, Timestamp};
 use crate::model::metrics::MetricSummary;
 use crate::model::services::{NAME_BYTES_MAX, ServiceRule};
 pub use certificate::Certificate;
-pub use change::{Change, ChangeAction, Difference, Edit, SettingList};
+pub use change::{Change, ChangeAction, Edit, SettingDifference, SettingList};
 pub use change_detail::ChangeDetail;
 pub use container::{ContainerExit, ExitCause, ResourceLimits, SettingHashes};
 pub use log_note::LogNote;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::fact::{
-    Container, Difference, Fact, FieldChange, Image, Object, ObjectChange, ObjectKind, OmittedEntries, Process,
+    Container, Fact, FieldChange, Image, Object, ObjectChange, ObjectKind, OmittedEntries, Process, SettingDifference,
     SettingList, TroubleKind,
 };
 use super::workload::programs::{PROGRAM, executable};
@@ -36,8 +36,8 @@ impl Redaction {
             Fact::Workload(report) => {
                 for change in &mut report.changes {
                     change.differences.retain(|difference| match difference {
-                        Difference::Entries { list: SettingList::Variables, .. } => !self.env,
-                        Difference::Entries { list: SettingList::Labels, .. } => !self.labels,
+                        SettingDifference::Entries { list: SettingList::Variables, .. } => !self.env,
+                        SettingDifference::Entries { list: SettingList::Labels, .. } => !self.labels,
                         _ => true,
                     });
                     if let Some(ObjectChange::Edited(_, fields, _)) = change.object.as_deref_mut() {

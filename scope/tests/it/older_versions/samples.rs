@@ -7,11 +7,12 @@ use diagnosis::{Basis, KindClass, PathStep, Problem, ProblemChange, ProblemEdge,
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{
     Anomaly, Candidacy, Certificate, Change, ChangeAction, ChangeDetail, CheckFailure, CompleteSet, ContainerExit,
-    ContainerHealth, Degradation, Dependency, Difference, Edit, ExitCause, Expected, Fact, FailingEdge, Failure,
-    IngressRoute, InterfaceAddress, LabelSilence, LastMessage, Limit, LogNote, Member, Monitoring, Mount, Namespace,
-    Notifier, Object, ObjectKind, PageOffer, PodStatus, ProbeStatus, Protocol, RemoteName, ServicePort, ServiceSpec,
-    SettingList, SharedChecks, Site, SiteSource, SiteState, SourceState, SourceStatus, Stall, Symptom, SymptomEndpoint,
-    SymptomKind, Traffic, Trouble, TroubleKind, UnixListener, Visibility, WatchOffer, WorkloadReport, Worse,
+    ContainerHealth, Degradation, Dependency, Edit, ExitCause, Expected, Fact, FailingEdge, Failure, IngressRoute,
+    InterfaceAddress, LabelSilence, LastMessage, Limit, LogNote, Member, Monitoring, Mount, Namespace, Notifier,
+    Object, ObjectKind, PageOffer, PodStatus, ProbeStatus, Protocol, RemoteName, ServicePort, ServiceSpec,
+    SettingDifference, SettingList, SharedChecks, Site, SiteSource, SiteState, SourceState, SourceStatus, Stall,
+    Symptom, SymptomEndpoint, SymptomKind, Traffic, Trouble, TroubleKind, UnixListener, Visibility, WatchOffer,
+    WorkloadReport, Worse,
 };
 use topology::model::kind::Kind;
 use topology::model::metrics::{ErrorCode, MetricSummary, RequestProtocol};
@@ -307,11 +308,11 @@ fn workload_report() -> WorkloadReport {
     ];
     let image_id = |digits| topology::ImageId::new(digits).expect("an ID");
     let differences = vec![
-        Difference::Image("api:1".to_owned(), "api:2".to_owned()),
-        Difference::ImageId("api:1".to_owned(), image_id("11"), image_id("22")),
-        Difference::Command,
-        Difference::Limits(Box::default()),
-        Difference::Entries {
+        SettingDifference::Image("api:1".to_owned(), "api:2".to_owned()),
+        SettingDifference::ImageId("api:1".to_owned(), image_id("11"), image_id("22")),
+        SettingDifference::Command,
+        SettingDifference::Limits(Box::default()),
+        SettingDifference::Entries {
             list: SettingList::Variables,
             edit: Edit::Changed,
             names: vec!["MODE".to_owned()],

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use topology::changes::{ChangeDetector, Comparison};
 use topology::model::fact::{
-    Change, ChangeAction, ChangeDetail, Container, Difference, SymptomEndpoint, WorkloadReport,
+    Change, ChangeAction, ChangeDetail, Container, SettingDifference, SymptomEndpoint, WorkloadReport,
 };
 use topology::model::graph::{FactMap, HostGraph};
 use topology::model::signal::Signal;
@@ -61,8 +61,10 @@ impl Changes {
             let first_start = *self.first_start.get_or_insert(now.at);
             let comparison = Comparison { graph, now, first_start, is_baseline: now.at == first_start };
             for (id, change) in self.detector.compare(comparison, &mut ()) {
-                let has_new_image =
-                    matches!(change.differences.first(), Some(Difference::Image(..) | Difference::ImageId(..)));
+                let has_new_image = matches!(
+                    change.differences.first(),
+                    Some(SettingDifference::Image(..) | SettingDifference::ImageId(..))
+                );
                 let is_next_run = |container: &Container| {
                     change.action == ChangeAction::Replaced && is_job(container) && !has_new_image
                 };

@@ -17,7 +17,7 @@ pub struct Change {
     pub action: ChangeAction,
     /// The most important one is first. Empty if the settings are the same, or unknown.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub differences: Vec<Difference>,
+    pub differences: Vec<SettingDifference>,
     /// What has changed, if it is no setting of a container.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detail: Option<ChangeDetail>,
@@ -52,7 +52,7 @@ pub enum ChangeAction {
 impl Change {
     /// A change of the settings of a container.
     #[must_use]
-    pub fn new(at: Timestamp, action: ChangeAction, differences: Vec<Difference>) -> Self {
+    pub fn new(at: Timestamp, action: ChangeAction, differences: Vec<SettingDifference>) -> Self {
         Self { at, action, differences, detail: None, object: None }
     }
 
@@ -77,8 +77,11 @@ impl Change {
     /// Its differences and its detail: `image api:1.0 → api:1.1; command changed`.
     #[must_use]
     pub fn parts(&self) -> String {
-        let parts =
-            self.differences.iter().map(Difference::to_string).chain(self.detail.iter().map(ChangeDetail::to_string));
+        let parts = self
+            .differences
+            .iter()
+            .map(SettingDifference::to_string)
+            .chain(self.detail.iter().map(ChangeDetail::to_string));
         Vec::from_iter(parts.filter(|part| !part.is_empty())).join("; ")
     }
 
@@ -110,7 +113,7 @@ impl Change {
 /// One setting that differs between two containers, or between two moments of one container.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Difference {
+pub enum SettingDifference {
     /// The old and the new name of the image.
     Image(String, String),
     /// The name of the image is the same, but not its ID. The name is followed by the old and the new ID.
@@ -156,7 +159,7 @@ pub enum Edit {
     Removed,
 }
 
-impl Difference {
+impl SettingDifference {
     fn clause(&self) -> String {
         match self {
             Self::Image(old, new) => format!("it changed from {old} to {new}"),
@@ -172,7 +175,7 @@ impl Difference {
 }
 
 /// Writes for example `memory limit 256 MB → 48 MB`, or `variables added: A, B and 3 more`.
-impl fmt::Display for Difference {
+impl fmt::Display for SettingDifference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Image(old, new) => write!(f, "image {old} → {new}"),
