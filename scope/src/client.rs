@@ -4,5 +4,6 @@ pub(crate) mod host_requests;
 pub(crate) mod host_responses;
 pub(crate) mod local_peer;
 pub(crate) mod nodes;
+pub(crate) mod quotes;
 pub(crate) mod service_connection;
 pub(crate) mod target;

@@ -1,10 +1,11 @@
 //! A problem: one cause, with its evidence and its effects. These types are part of the API, and of the file of ended problems.
 
+mod difference;
 mod quote;
 mod silence;
 
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -13,12 +14,10 @@ use crate::model::fact::{Failure, SymptomEndpoint};
 use crate::model::kind::{Kind, KindClass};
 use crate::model::rfc3339;
 use crate::model::text::stable_hash;
-use crate::{ContainerId, HostId, Timestamp};
+use crate::{HostId, Timestamp};
+pub use difference::{Difference, DifferenceKind, QuotedLog};
 pub use quote::QuotedMessage;
 pub use silence::{Cause, Silence, SilenceKind};
-
-/// Maximum number of changes of a problem.
-const CHANGES_MAX: usize = 8;
 
 /// One cause, with its evidence and the workloads that it affects.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -42,19 +41,14 @@ pub struct Problem {
     pub basis: Basis,
     /// Where a person should look: a name such as `shop/db`, a host, or a server outside the cluster.
     pub subject: String,
-    /// The cause in one sentence, without a final dot: `shop/db was killed: out of memory (limit 48 MB)`.
+    /// One sentence without a final dot: `shop/db was killed: out of memory (limit 48 MB)`. It names the cause if that is confirmed, and
+    /// otherwise what fails.
     pub summary: String,
-    /// The summary without the class of a log message, if the first message of the first log says why. A reader with the role `logs`
-    /// appends a colon and the `gist` of this message.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub before_quote: Option<String>,
     /// The effect in one sentence, without a final dot: `shop/api and shop/worker cannot reach it`. Empty if none is known.
     pub impact: String,
-    /// The observations of the hosts, one sentence each. An inference contains the word "probably".
-    pub evidence: Vec<String>,
-    /// The logs that probably say why, that of the subject first. Their hosts give the lines to callers with the role `logs`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub logs: Vec<QuotedLog>,
+    /// The five most telling differences between the time before and since its beginning. The best one is first.
+    #[serde(default)]
+    pub differences: Vec<Difference>,
     /// Up to three names that can be the cause, beginning with the subject. Empty if scope is sure.
     #[serde(default)]
     pub suspects: Vec<String>,
@@ -64,9 +58,6 @@ pub struct Problem {
     /// The path, with the impact of each name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<PathStep>,
-    /// The changes of the path and of the suspects in the last day. The one nearest to the beginning is first.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub changes: Vec<ProblemChange>,
     /// When its first notification was sent. Only the peers that have a target for notifications know this.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "rfc3339::option")]
     pub notified: Option<Timestamp>,
@@ -108,16 +99,6 @@ pub struct PathStep {
     pub impact: String,
 }
 
-/// A deployment, or new settings of a workload.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct ProblemChange {
-    /// Its time.
-    #[serde(with = "rfc3339")]
-    pub at: Timestamp,
-    /// One sentence without a final dot: `shop/db was updated: memory limit 256 MB → 48 MB`.
-    pub text: String,
-}
-
 impl Problem {
     /// An open problem with empty texts and lists.
     #[must_use]
@@ -125,26 +106,6 @@ impl Problem {
         let id = id_of(subject);
         let reference = reference(&id, since);
         Self { id, reference, severity, kind, class: kind.class(), subject: subject.into(), since, ..Self::default() }
-    }
-
-    /// Keeps the changes that are nearest to its beginning. A rollout on several hosts counts once.
-    pub fn add_changes(&mut self, changes: impl IntoIterator<Item = ProblemChange>) {
-        self.changes.extend(changes);
-        self.changes.sort_by_key(|change| change.at.0.abs_diff(self.since.0));
-        let mut seen = BTreeSet::new();
-        self.changes.retain(|change| seen.insert(change.text.clone()));
-        self.changes.truncate(CHANGES_MAX);
-    }
-
-    /// Adds the messages of one of its logs, for a reader who may see them.
-    pub fn add_quotes(&mut self, log: &QuotedLog, messages: &[QuotedMessage]) {
-        self.evidence.extend(messages.iter().map(|message| format!("{} logs: {}", log.name, message.headline)));
-        if let Some((start, best)) = self.before_quote.as_ref().zip(messages.first())
-            && self.logs.first() == Some(log)
-            && !best.gist.is_empty()
-        {
-            self.summary = format!("{start}: {}", best.gist);
-        }
     }
 
     /// Whether its cause is that hosts do not respond.
@@ -254,33 +215,16 @@ pub enum Severity {
 pub enum Basis {
     /// It has a fault of its own, such as a full disk.
     Fault,
-    /// It has changed just before the impact began.
+    /// It fails itself, and has changed just before.
     Change,
     /// Only its own calls fail, while other clients of the same server succeed. Or several affected workloads have it in common.
     Comparison,
-    /// It is behind an edge whose errors scope cannot see.
-    OpaqueEdge,
+    /// scope cannot read its responses, but it logs a new error while its client fails.
+    Log,
     /// It is the deepest workload in which scope sees impact. Also stands for the reasons of other versions.
     #[default]
     #[serde(other)]
     DeepestImpact,
-}
-
-/// A log with messages that can explain a problem. They are at `/api/hosts/{host}/containers/{container}/quotes/{quote}`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct QuotedLog {
-    /// The name of the workload.
-    pub name: String,
-    /// The peer ID of its host.
-    pub host: HostId,
-    /// The container, which can have been removed since.
-    pub container: ContainerId,
-    /// Identifies the messages.
-    pub quote: u64,
-    /// The kind of the best message.
-    pub class: Kind,
-    /// Number of similar messages in the lines that the host has read.
-    pub count: u32,
 }
 
 /// The failing connections or look-ups of one client. They never count as use of the server.

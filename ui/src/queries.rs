@@ -17,6 +17,7 @@ use std::time::Duration;
 use api::queries::{Located, QueryResponse};
 use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
+use diagnosis::{Difference, differences};
 use history::changes::{ChangeStore, NodeFinder};
 use rpc::Rpc;
 use rpc::queries::{AskedHost, HistoryQuery, MergedResponse, Query, Tables, ask_all, nodes_of_change};
@@ -76,7 +77,7 @@ impl QueryApi {
     }
 }
 
-/// Lists the changes of all hosts in a period.
+/// Lists the changes of all hosts in a period, and compares it with the time before.
 #[utoipa::path(get, path = "/api/changes", responses((status = 200, body = QueryResponse)),
     params(
         Since, OfHost, OfView,
@@ -115,20 +116,36 @@ async fn respond(
     let kind = query.get("topology").map(|id| kind(id)).transpose()?;
     let hosts = selected_hosts(&api.server.cluster.borrow(), query.get("host").map(String::as_str))?;
     let create = async {
+        let period = history_query.since..=history_query.until.unwrap_or(Timestamp(u64::MAX));
+        let selected = query.contains_key("host").then(|| Vec::from_iter(hosts.iter().map(|host| host.id.clone())));
+        let compare = |cluster: &Cluster| match query.contains_key("only") {
+            true => Vec::new(),
+            false => differences(cluster, period, selected.as_deref()),
+        };
         let merged = ask_all(&api.tables, history_query, hosts).await;
-        Ok(api.server.renders.run(|| document(api, &merged, kind)).await)
+        Ok(api.server.renders.run(|| document(api, &merged, kind, compare)).await)
     };
     Ok(api.responses.get(ResponseKey::new(query), client, create).await?.into_response())
 }
 
-fn document(api: &QueryApi, merged: &MergedResponse, kind: Option<ViewKind>) -> SharedJson {
+fn document(
+    api: &QueryApi,
+    merged: &MergedResponse,
+    kind: Option<ViewKind>,
+    compare: impl FnOnce(&Cluster) -> Vec<Difference>,
+) -> SharedJson {
     let cluster = api.server.cluster.borrow().clone();
     let finder = kind.map(|kind| NodeFinder::new(&cluster, kind));
     let rows = merged
         .rows
         .iter()
         .map(|row| Located { row: row.clone(), nodes: finder.as_ref().map(|finder| nodes_of_change(row, finder)) });
-    SharedJson::new(&QueryResponse { time: now(), changes: rows.collect(), coverage: merged.coverage.clone() })
+    SharedJson::new(&QueryResponse {
+        time: now(),
+        differences: compare(&cluster),
+        changes: rows.collect(),
+        coverage: merged.coverage.clone(),
+    })
 }
 
 fn start_of_period(query: &Query) -> Result<Timestamp, ApiError> {

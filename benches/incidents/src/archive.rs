@@ -39,7 +39,8 @@ impl Archive {
     pub(crate) fn read(&self, request: &LogRequest, now: Timestamp) -> Option<LogReading> {
         let log = self.0.get(&request.container)?;
         let mut lines = Vec::new();
-        let mut unread = &log.lines[..];
+        let skipped = log.lines.partition_point(|line| line.time < request.since.exact());
+        let mut unread = &log.lines[skipped..];
         for end in [now].into_iter().chain(request.ends_of_parts()) {
             let before = &unread[..unread.partition_point(|line| line.time < end.exact())];
             let (earlier, part) = before.split_at(before.len().saturating_sub(PART_LINES_MAX));
@@ -50,7 +51,7 @@ impl Archive {
         Some(LogReading {
             container: log.container.clone(),
             lines,
-            has_start: log.has_start && unread.is_empty(),
+            has_start: (log.has_start || skipped > 0) && unread.is_empty(),
             health_check,
         })
     }

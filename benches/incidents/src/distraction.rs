@@ -20,8 +20,8 @@ use crate::recording::{Recording, applications, cluster_at};
 /// A harmless change happens this many milliseconds before the outage.
 const LEAD_MS: u64 = 5000;
 
-/// The noise of a log begins this many milliseconds before the recording.
-const NOISE_LEAD_MS: u64 = 600_000;
+/// The noise of a log begins this many milliseconds before the recording, and so fills its first reading. Otherwise it would be new.
+const NOISE_LEAD_MS: u64 = 3_600_000;
 
 /// The average time between two lines of noise in one log.
 const NOISE_INTERVAL_MS: u64 = 8000;

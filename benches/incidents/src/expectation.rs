@@ -14,12 +14,12 @@ use crate::recording::Recording;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Verdict {
-    /// Each cause is one critical problem that names it, also in hindsight. Routine work causes none.
+    /// Each cause is one critical problem that shows it, also in hindsight. Routine work causes none.
     #[default]
     Right,
-    /// The subjects are right, but the texts do not say what is wrong with them.
+    /// The subjects are among the suspects, but the texts do not say what is wrong with them.
     NoCause,
-    /// The subjects are right in the end, but another one was blamed for a while, or a statement is false.
+    /// A statement is false for a while.
     Misleading,
     WrongSubject,
     TooMany,

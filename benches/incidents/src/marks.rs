@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use diagnosis::Problem;
+use diagnosis::{Difference, Problem};
 use regex::Regex;
 
 use crate::expectation::{Cause, Expected, Verdict};
@@ -34,7 +34,10 @@ pub(crate) struct Marks {
 impl Marks {
     pub(crate) fn new(expected: &Expected, outcome: &Outcome) -> Self {
         let screens_of = |problems: &[Problem]| Vec::from_iter(problems.iter().map(|it| Screen::new(it, outcome)));
-        let screens = screens_of(&outcome.problems);
+        let mut screens = screens_of(&outcome.problems);
+        if screens.is_empty() {
+            screens.extend(outcome.new_errors.iter().take(SUSPECTS).map(|error| Screen::of_banner(error, outcome)));
+        }
         let shows_all = |shows: fn(&Screen, &Cause) -> bool| {
             expected
                 .causes
@@ -56,18 +59,15 @@ impl Marks {
 
     fn summarise(&self, expected: &Expected, outcome: &Outcome) -> Verdict {
         let causes = &expected.causes;
-        let is_subject = |cause: &Cause, name: &str| cause.has_subject(&outcome.renaming.undo(name));
-        let is_blamed = |cause| outcome.critical().any(|problem| is_subject(cause, &problem.subject));
-        let has_blamed_another = outcome.blamed.iter().any(|name| !causes.iter().any(|cause| is_subject(cause, name)));
         match outcome.critical_in_hindsight {
             _ if expected.is_healthy && outcome.warnings_in_hindsight > 0 => Verdict::FalseAlarm,
             0 if causes.is_empty() => Verdict::Right,
             _ if causes.is_empty() => Verdict::FalseAlarm,
-            _ if outcome.problems.is_empty() => Verdict::Missed,
+            _ if outcome.problems.is_empty() && outcome.new_errors.is_empty() => Verdict::Missed,
             _ if !self.is_noticed => Verdict::WarningOnly,
             count if count.max(outcome.most_critical_at_once) > causes.len() => Verdict::TooMany,
-            _ if !causes.iter().all(is_blamed) => Verdict::WrongSubject,
-            _ if has_blamed_another || !self.false_statements.is_empty() => Verdict::Misleading,
+            _ if !self.has_subject => Verdict::WrongSubject,
+            _ if !self.false_statements.is_empty() => Verdict::Misleading,
             _ if !self.has_cause => Verdict::NoCause,
             _ => Verdict::Right,
         }
@@ -87,13 +87,22 @@ struct Screen {
 impl Screen {
     fn new(problem: &Problem, outcome: &Outcome) -> Self {
         let original = |text: &String| outcome.renaming.undo(text);
-        let changes = problem.changes.iter().map(|change| &change.text);
         Self {
             subject: original(&problem.subject),
             suspects: problem.suspects.iter().take(SUSPECTS).map(original).collect(),
             summary: original(&problem.summary),
             impact: original(&problem.impact),
-            lines: problem.evidence.iter().chain(changes).take(LINES).map(original).collect(),
+            lines: problem.differences.iter().take(LINES).map(|difference| original(&difference.text)).collect(),
+        }
+    }
+
+    fn of_banner(error: &Difference, outcome: &Outcome) -> Self {
+        Self {
+            subject: outcome.renaming.undo(&error.subject),
+            suspects: Vec::new(),
+            summary: String::new(),
+            impact: String::new(),
+            lines: vec![outcome.renaming.undo(&error.text)],
         }
     }
 

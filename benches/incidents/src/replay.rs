@@ -5,7 +5,9 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use diagnosis::recording::Round;
-use diagnosis::{Detector, LogDetector, Moment, Phase, Problem, Severity, Silences, Tracker, diagnose};
+use diagnosis::{
+    Detector, Difference, LogDetector, Moment, Phase, Problem, Severity, Silences, Tracker, diagnose, new_errors,
+};
 use topology::cluster::ClusterWriter;
 use topology::model::fact::Fact;
 use topology::model::graph::FactChange;
@@ -22,6 +24,11 @@ use crate::variant::{Renaming, Variant};
 pub(crate) struct Outcome {
     /// The problems just before the repair.
     pub(crate) problems: Vec<Problem>,
+    /// The new errors at that time, which the banner shows if there is no problem.
+    pub(crate) new_errors: Vec<Difference>,
+    /// The number of scored rounds, and of those in which the banner is not green.
+    pub(crate) rounds: usize,
+    pub(crate) rounds_not_green: usize,
     /// The cluster at that time.
     pub(crate) cluster: Cluster,
     /// From the beginning of the outage to the first critical problem.
@@ -35,8 +42,6 @@ pub(crate) struct Outcome {
     pub(crate) warnings_in_hindsight: usize,
     /// Whether a critical problem is still open at the end, about a minute after the repair.
     pub(crate) is_stuck: bool,
-    /// The subjects of all critical problems that were old enough for a notification, at any time.
-    pub(crate) blamed: BTreeSet<String>,
     /// The critical problems that were old enough for a notification: one for each distinct headline, without quotes from logs.
     pub(crate) claims: Vec<Problem>,
     /// Each new set of the references of the critical problems, with its time.
@@ -56,14 +61,22 @@ impl Outcome {
     fn note_notifications(&mut self, tracker: &Tracker) {
         let firing = tracker.outages().iter().filter(|outage| outage.phase == Phase::Firing);
         for problem in firing.filter_map(|outage| outage.current.as_ref()).filter(|problem| is_critical(problem)) {
-            self.blamed.insert(problem.subject.clone());
             if !self.claims.iter().any(|claim| claim.summary == problem.summary) {
                 self.claims.push(problem.clone());
             }
         }
     }
 
-    fn note_problems(&mut self, at: Timestamp, times: Times, problems: Vec<Problem>, cluster: Cluster) {
+    fn note_problems(
+        &mut self,
+        at: Timestamp,
+        times: Times,
+        problems: Vec<Problem>,
+        errors: Vec<Difference>,
+        cluster: Cluster,
+    ) {
+        self.rounds += 1;
+        self.rounds_not_green += usize::from(!problems.is_empty() || !errors.is_empty());
         let seconds = times.broken.seconds_until(at);
         let critical = Vec::from_iter(problems.iter().filter(|problem| is_critical(problem)));
         self.is_stuck = !critical.is_empty();
@@ -74,7 +87,9 @@ impl Outcome {
             self.critical_references.push((at, references));
         }
 
-        let text: String = problems.iter().map(in_words).collect();
+        let banner =
+            errors.first().filter(|_| problems.is_empty()).map(|error| format!("    Banner: {}\n", error.text));
+        let text: String = problems.iter().map(in_words).chain(banner).collect();
         if text != self.told {
             let stage = if at < times.mended { "" } else { ", after the repair" };
             writeln!(self.story, "  {seconds} s{stage}\n{text}").expect("a string has room");
@@ -82,6 +97,7 @@ impl Outcome {
         }
         if at < times.mended {
             self.problems = problems;
+            self.new_errors = errors;
             self.cluster = cluster;
         }
     }
@@ -155,9 +171,11 @@ fn replay(recording: &Recording, mesh_delay_ms: u64, restart_at: Option<Timestam
             continue;
         }
         let mut current = tracker.current();
-        current.iter_mut().for_each(|problem| add_quotes(problem, &peers));
+        let mut errors = new_errors(&cluster);
+        let differences = current.iter_mut().flat_map(|problem| &mut problem.differences).chain(&mut errors);
+        differences.for_each(|difference| add_quote(difference, &peers));
         outcome.note_notifications(&tracker);
-        outcome.note_problems(now.at, recording.times, current, cluster);
+        outcome.note_problems(now.at, recording.times, current, errors, cluster);
     }
     // The problem of an earlier outage counts only if it outlasts this one.
     let Times { scored, mended, .. } = recording.times;
@@ -226,12 +244,11 @@ impl Peer {
 }
 
 /// Adds what a reader with the role `logs` gets from the hosts.
-fn add_quotes(problem: &mut Problem, peers: &[Peer]) {
-    for log in &problem.logs.clone() {
-        let mut quotes = peers.iter().filter(|peer| peer.id == log.host).flat_map(|peer| peer.log_detector.quotes());
-        if let Some(quote) = quotes.find(|quote| quote.is_called(log.container.as_str(), log.quote)) {
-            problem.add_quotes(log, &quote.messages);
-        }
+fn add_quote(difference: &mut Difference, peers: &[Peer]) {
+    let Some(log) = &difference.log else { return };
+    let mut quotes = peers.iter().filter(|peer| peer.id == log.host).flat_map(|peer| peer.log_detector.quotes());
+    if let Some(quote) = quotes.find(|quote| quote.is_called(log.container.as_str(), log.quote)) {
+        difference.text += &format!(" | {}", quote.message.gist);
     }
 }
 
@@ -241,8 +258,7 @@ fn is_critical(problem: &Problem) -> bool {
 
 fn in_words(problem: &Problem) -> String {
     let Problem { severity, summary, impact, path, suspects, .. } = problem;
-    let lines = problem.evidence.iter().chain(problem.changes.iter().map(|change| &change.text));
-    let evidence: String = lines.map(|line| format!("      - {line}\n")).collect();
+    let evidence: String = problem.differences.iter().map(|it| format!("      - {}\n", it.text)).collect();
     format!(
         "    {severity:?}: {summary}. {impact}\n{evidence}      path: {}; suspects: {}\n",
         path.join(" < "),

@@ -121,7 +121,9 @@ fn print_row(Run { incident, outcome, marks, .. }: &Run<'_>) {
 }
 
 fn print_heading(title: &str) {
-    println!("\n{title:28} OUTAGES NOTICED SUBJECT HEADLINE CAUSE FALSE RIGHT SECONDS STUCK   ROUTINE ALARMS WARNINGS");
+    println!(
+        "\n{title:28} OUTAGES NOTICED SUBJECT HEADLINE CAUSE FALSE RIGHT SECONDS STUCK   ROUTINE ALARMS WARNINGS GREEN"
+    );
 }
 
 fn print_score<'a>(title: &str, runs: impl Iterator<Item = &'a Run<'a>>) {
@@ -129,8 +131,9 @@ fn print_score<'a>(title: &str, runs: impl Iterator<Item = &'a Run<'a>>) {
     let count = |has_mark: fn(&Marks) -> bool| outages.iter().filter(|run| has_mark(&run.marks)).count();
     let mut seconds: Vec<u64> = outages.iter().filter_map(|run| run.outcome.critical_after_s).collect();
     seconds.sort_unstable();
+    let rounds = |count: fn(&Outcome) -> usize| routine.iter().map(|run| count(&run.outcome)).sum::<usize>();
     println!(
-        "{title:28} {:7} {:7} {:7} {:8} {:5} {:5} {:5} {:>7} {:5}   {:7} {:6} {:8}",
+        "{title:28} {:7} {:7} {:7} {:8} {:5} {:5} {:5} {:>7} {:5}   {:7} {:6} {:8} {:3} %",
         outages.len(),
         count(|marks| marks.is_noticed),
         count(|marks| marks.has_subject),
@@ -143,6 +146,7 @@ fn print_score<'a>(title: &str, runs: impl Iterator<Item = &'a Run<'a>>) {
         routine.len(),
         routine.iter().filter(|run| run.marks.verdict == Verdict::FalseAlarm).count(),
         routine.iter().map(|run| run.outcome.warnings_in_hindsight).sum::<usize>(),
+        100 - 100 * rounds(|outcome| outcome.rounds_not_green) / rounds(|outcome| outcome.rounds).max(1),
     );
 }
 

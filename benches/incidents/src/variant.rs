@@ -161,11 +161,11 @@ impl Variant {
 
     fn of_log(self, log: &LogReading) -> LogReading {
         let shift = Duration::from_millis(if self == Self::ShiftedTimes { SHIFT_MS } else { 0 });
-        let lines = log.lines.iter().map(|line| Line { time: line.time + shift, ..line.clone() });
+        let shifted = |line: &Line| Line { time: line.time + shift, ..line.clone() };
         LogReading {
             container: log.container.clone(),
-            lines: lines.collect(),
-            health_check: log.health_check.clone(),
+            lines: log.lines.iter().map(shifted).collect(),
+            health_check: log.health_check.iter().map(shifted).collect(),
             ..*log
         }
     }

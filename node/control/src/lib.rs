@@ -246,8 +246,8 @@ impl HostControls for Controls {
         })
     }
 
-    fn quote(&self, id: &str, number: u64) -> Option<Vec<QuotedMessage>> {
-        self.quotes.borrow().iter().find(|quote| quote.is_called(id, number)).map(|quote| quote.messages.clone())
+    fn quote(&self, id: &str, number: u64) -> Option<QuotedMessage> {
+        self.quotes.borrow().iter().find(|quote| quote.is_called(id, number)).map(|quote| quote.message.clone())
     }
 
     fn terminal(&self, request: TerminalRequest, host_access: HostAccess) -> ControlFuture<'_, Terminal> {

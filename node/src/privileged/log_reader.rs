@@ -18,8 +18,13 @@ use topology::model::workload::has_log;
 use tracing::debug;
 
 /// The limits of each part of a reading.
-const PART: LastLines =
-    LastLines { until: Timestamp::MAX, count: LogRequest::PART_LINES_MAX, bytes_max: 256 << 10, may_read_all: false };
+const PART: LastLines = LastLines {
+    since: Timestamp::UNIX_EPOCH,
+    until: Timestamp::MAX,
+    count: LogRequest::PART_LINES_MAX,
+    bytes_max: 256 << 10,
+    may_read_all: false,
+};
 
 /// Time limit of a reading.
 const DEADLINE: Duration = Duration::from_secs(10);
@@ -97,9 +102,15 @@ async fn read(host: &dyn HostControls, request: &LogRequest, reading: &mut LogRe
     }
     for end in [Timestamp::MAX].into_iter().chain(request.ends_of_parts().map(topology::Timestamp::exact)) {
         let oldest = reading.lines.first().map_or(Timestamp::MAX, |line| line.time);
-        let lines = last_lines(host, id, LastLines { until: end.min(oldest), ..PART }).await?;
-        reading.has_start = lines.len() < PART.count as usize;
+        let lines =
+            last_lines(host, id, LastLines { since: request.since.exact(), until: end.min(oldest), ..PART }).await?;
+        // Long lines reach the limit of the bytes first.
+        let bytes: usize = lines.iter().map(|line| line.text.len()).sum();
+        reading.has_start = lines.len() < PART.count as usize && bytes < PART.bytes_max / 2;
         reading.lines.splice(..0, lines.iter().filter(|line| line.time < oldest && !line.is_rest).map(harmless));
+        if reading.has_start {
+            break;
+        }
     }
     Ok(())
 }

@@ -12,14 +12,17 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, sleep};
 use topology::Timing;
-use tracing::debug;
+use tracing::{debug, info};
 
 use super::log_reader::{AllLogs, LogReader};
 use crate::shared::channel::{Observations, ToSandboxed, Wanted};
 use crate::shared::state_files::{json, read};
 
 const QUOTES_FILE: &str = "quotes.json";
-const BASELINES_FILE: &str = "usual-errors.json";
+const BASELINES_FILE: &str = "usual-logs.json";
+
+/// The baselines of 0.4. The logs still have most of the lines from which they were learned.
+const OLD_BASELINES_FILE: &str = "usual-errors.json";
 
 /// The baselines are first written after a minute. The interval then doubles, up to this one.
 const BASELINES_EVERY: Duration = Duration::from_mins(15);
@@ -43,7 +46,8 @@ impl Observer {
     /// Runs until the sandboxed process has ended.
     pub(super) async fn run(mut self) -> Option<()> {
         let start = Instant::now();
-        let mut files = self.state_dir.take().map(LogFiles::new);
+        // Without a reader, a restored error would go on for ever.
+        let mut files = self.state_dir.take().filter(|_| self.reader.is_some()).map(LogFiles::new);
         let mut detector = files.as_ref().map(LogFiles::restore).unwrap_or_default();
         self.quotes.send_replace(detector.quotes().to_vec());
         let mut wanted = Wanted::default();
@@ -96,6 +100,9 @@ impl LogFiles {
     }
 
     fn restore(&self) -> LogDetector {
+        if self.directory.rename(OLD_BASELINES_FILE, &format!("{OLD_BASELINES_FILE}.old")).is_ok() {
+            info!("{OLD_BASELINES_FILE} is from 0.4, and is set aside: scope learns the usual log messages again");
+        }
         LogDetector::restored(read(&self.directory, QUOTES_FILE), read(&self.directory, BASELINES_FILE))
     }
 
@@ -109,7 +116,7 @@ impl LogFiles {
             (QUOTES_FILE, json(&detector.quotes()))
         } else if uptime >= self.baselines_due {
             self.baselines_due = uptime + uptime.min(BASELINES_EVERY);
-            (BASELINES_FILE, json(detector.baselines()))
+            (BASELINES_FILE, json(detector.followed()))
         } else {
             return;
         };

@@ -19,8 +19,9 @@ use topology::{ContainerId, HostId, Timestamp, Timing};
 const NOW: Moment = Moment { uptime: Duration::from_secs(100), at: Timestamp(1 << 40) };
 
 static SAMPLES: LazyLock<Vec<Vec<u8>>> = LazyLock::new(|| {
-    let suspects = json!({ "a/db": { "since": NOW.at, "is_waiting": true, "containers": ["db"] } });
-    let logs = json!({ "suspects": suspects, "shifts": [["a/db", NOW.at, NOW.at]], "opaque_servers": ["db"] });
+    let inquiry =
+        json!({ "workload": "a/db", "since": NOW.at, "is_suspect": true, "is_waiting": true, "containers": ["db"] });
+    let logs = json!({ "inquiries": [inquiry] });
     let samples = [
         json!({ "Wanted": { "closed_ports": [80], "logs": logs } }),
         json!({ "Internet": { "networks": [["8.8.8.0", 24], ["2001:db9::", 32]], "rules": [] } }),
@@ -70,5 +71,5 @@ fn evaluate_logs(wanted: &Wanted) {
     let line = logs::Line { time: NOW.at.exact(), text: "ERROR secret".to_owned(), ..logs::Line::default() };
     let findings = detector
         .take(NOW, &[LogReading { container: id, lines: vec![line], has_start: true, health_check: Vec::new() }]);
-    assert!(!format!("{findings:?}").contains("ERROR secret"));
+    assert!(!format!("{findings:?}").contains("secret"));
 }

@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use super::running_peer::RunningPeerArgs;
+use super::ReachArgs;
 use super::time::{PastTime, past_time};
 use crate::output::json::JsonFlag;
 
@@ -17,7 +17,7 @@ pub(crate) struct AskArgs {
     pub(crate) json: JsonFlag,
 
     #[command(flatten)]
-    pub(crate) running: RunningPeerArgs,
+    pub(crate) reach: ReachArgs,
 }
 
 /// Flags of `scope changes`.

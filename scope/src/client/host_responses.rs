@@ -1,6 +1,6 @@
 //! The merged responses of all hosts to a query about their history, and what the commands that print them share.
 //!
-//! Standard output has only the rows. Everything that explains them goes to standard error.
+//! Standard output has the rows, and then the most telling differences. Everything that explains them goes to standard error.
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;
@@ -10,6 +10,7 @@ use anyhow::Result;
 use api::client::encoded;
 use api::printable::{escaped, fitted};
 use api::queries::{Coverage, HostNote, QueryResponse};
+use diagnosis::Difference;
 use history::changes::{Change, End, EndKind, NewConnection};
 use serde_json::json;
 use topology::Timestamp;
@@ -17,8 +18,10 @@ use topology::model::fact::Protocol;
 use topology::model::units::{age, precise_age};
 
 use crate::args::{AskArgs, PastTime};
+use crate::client::host_requests::HostRequests;
 use crate::client::local_peer;
 use crate::client::local_peer::block_on;
+use crate::client::quotes::Quotes;
 use crate::client::target::NAME_COLUMNS_MAX;
 use crate::output::stdout::print_line;
 use crate::output::table::aligned;
@@ -62,14 +65,21 @@ pub(crate) struct HistoryQuery {
 impl HistoryQuery {
     /// Asks the hosts and prints their response. `lines` formats it.
     pub(crate) fn print(&self, args: &AskArgs, lines: impl FnOnce(&HostResponses) -> Vec<String>) -> Result<ExitCode> {
-        let peer = local_peer::find(&args.running)?;
+        let peer = local_peer::find(&args.reach.running)?;
         let path = format!("{}{}", self.path, parameter("host", args.host.as_ref()));
-        let response: QueryResponse = block_on(async { Ok(peer.get(&path).await?) })?;
+        let (response, quotes) = block_on(async {
+            let response: QueryResponse = peer.get(&path).await?;
+            let quotes = Quotes::fetch(&HostRequests::new(&args.reach).await?, response.differences.iter()).await;
+            Ok((response, quotes))
+        })?;
         let responses = HostResponses::from(response.clone());
         if args.json.is_set {
-            print_line(json!(response))?;
+            let mut document = json!(response);
+            quotes.add_to(&mut document);
+            print_line(document)?;
         } else {
-            lines(&responses).iter().try_for_each(print_line)?;
+            let differences = responses.differences(&response.differences, &quotes);
+            lines(&responses).iter().chain(&differences).try_for_each(print_line)?;
         }
         Ok(responses.explain(self))
     }
@@ -86,6 +96,13 @@ impl HostResponses {
         } else {
             INCOMPLETE.into()
         }
+    }
+
+    /// They come last, because a long table scrolls out of the terminal.
+    fn differences(&self, differences: &[Difference], quotes: &Quotes) -> Vec<String> {
+        let lines = quotes.lines(differences, |difference| format!("{:7}", self.age(difference.since)));
+        let title = [String::new(), "AGO    MOST DIFFERENT FROM THE TIME BEFORE".to_owned()];
+        if lines.is_empty() { lines } else { [&title[..], &lines].concat() }
     }
 
     fn is_complete(&self) -> bool {

@@ -2,17 +2,13 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, anyhow, ensure};
+use anyhow::{Result, ensure};
 use api::client::encoded;
 use api::map::Problems;
 use api::printable::{escaped, fitted};
-use diagnosis::{Problem, QuotedLog, Severity};
-use futures_util::{StreamExt as _, stream};
-use hyper::Method;
-use logs::QuotedMessage;
+use diagnosis::{Problem, Severity};
 use node::probe::schedule::read_clocks;
 use serde_json::json;
-use tokio::time::timeout;
 use topology::Timestamp;
 use topology::model::units::age;
 
@@ -20,28 +16,27 @@ use crate::args::ProblemsArgs;
 use crate::client::host_requests::HostRequests;
 use crate::client::host_responses::note;
 use crate::client::local_peer::block_on;
+use crate::client::quotes::{Quotes, SENTENCE_COLUMNS_MAX};
 use crate::output::stdout::print_line;
 
-/// Maximum width of a sentence.
-const SENTENCE_COLUMNS_MAX: usize = 700;
-
-/// Maximum number of quotes that are requested at the same time, and the time limit of each. A silent host must not delay the list.
-const REQUESTS_MAX: usize = 16;
-const QUOTE_DEADLINE: Duration = Duration::from_secs(3);
-
-/// Prints the problems with their evidence.
+/// Prints the problems with their differences.
 pub(crate) fn problems(args: &ProblemsArgs) -> Result<()> {
     let query = match (&args.reference, args.since) {
         (Some(reference), _) => format!("?reference={}", encoded(reference)),
         (None, Some(since)) => format!("?since={since}"),
         (None, None) => String::new(),
     };
-    let response = block_on(async {
+    let (response, quotes) = block_on(async {
         let requests = HostRequests::new(&args.reach).await?;
         let mut response: Problems = requests.peer.get(&format!("/api/problems{query}")).await?;
-        let problems = stream::iter(&mut response.problems);
-        problems.for_each_concurrent(REQUESTS_MAX, |problem| add_quotes(&requests, problem)).await;
-        Ok(response)
+        // The errors of an outage are among its differences.
+        let is_of_problem = |name| response.problems.iter().any(|it| it.until.is_none() && it.involves(name));
+        let others =
+            response.new_errors.iter().filter(|error| args.reference.is_none() && !is_of_problem(&error.subject));
+        response.new_errors = others.cloned().collect();
+        let differences = response.problems.iter().flat_map(|problem| &problem.differences);
+        let quotes = Quotes::fetch(&requests, differences.chain(&response.new_errors)).await;
+        Ok((response, quotes))
     })?;
     if let Some(reference) = &args.reference {
         ensure!(
@@ -51,18 +46,24 @@ pub(crate) fn problems(args: &ProblemsArgs) -> Result<()> {
         );
     }
     if args.json.is_set {
-        return print_line(json!(response));
+        let mut document = json!(response);
+        quotes.add_to(&mut document);
+        return print_line(document);
     }
     if response.problems.is_empty() {
-        note(if response.unknowns.is_empty() {
-            "no problem is known"
-        } else {
-            "no problem is known, but scope does not see everything"
+        note(match (response.new_errors.is_empty(), response.unknowns.is_empty()) {
+            (true, true) => "no problem is known",
+            (false, _) => "no outage is known, but a log has a new error",
+            (true, false) => "no problem is known, but scope does not see everything",
         });
     }
     let now = read_clocks().at;
     // `print_line` would escape a line end.
-    let mut paragraphs: Vec<Vec<String>> = response.problems.iter().map(|problem| lines(problem, now)).collect();
+    let mut paragraphs: Vec<Vec<String>> =
+        response.problems.iter().map(|problem| lines(problem, &quotes, now)).collect();
+    if !response.new_errors.is_empty() {
+        paragraphs.push(quotes.lines(&response.new_errors, |_| "IN A LOG  ".to_owned()));
+    }
     if args.reference.is_none() && !response.unknowns.is_empty() {
         paragraphs.push(
             response.unknowns.iter().map(|gap| format!("UNKNOWN   {}.", fitted(gap, SENTENCE_COLUMNS_MAX))).collect(),
@@ -71,27 +72,7 @@ pub(crate) fn problems(args: &ProblemsArgs) -> Result<()> {
     paragraphs.join(&String::new()).iter().try_for_each(print_line)
 }
 
-/// Adds the lines from logs to the evidence, or the reason why they are missing.
-async fn add_quotes(requests: &HostRequests, problem: &mut Problem) {
-    for log in &problem.logs.clone() {
-        let silent = |_| Err(anyhow!("its host does not respond"));
-        match timeout(QUOTE_DEADLINE, quote(requests, log)).await.unwrap_or_else(silent) {
-            Ok(messages) => problem.add_quotes(log, &messages),
-            Err(error) => {
-                let reason = requests.explain(log.host.as_str(), error);
-                problem.evidence.push(format!("the line from the log of {} is not shown: {reason:#}", log.name));
-            }
-        }
-    }
-}
-
-async fn quote(requests: &HostRequests, log: &QuotedLog) -> Result<Vec<QuotedMessage>> {
-    let path = format!("containers/{}/quotes/{}", encoded(log.container.as_str()), log.quote);
-    let request = requests.request(Method::GET, log.host.as_str(), &path).await?;
-    Ok(serde_json::from_slice(requests.peer.read(request).await?.body())?)
-}
-
-fn lines(problem: &Problem, now: Timestamp) -> Vec<String> {
+fn lines(problem: &Problem, quotes: &Quotes, now: Timestamp) -> Vec<String> {
     let text = |text: &str| fitted(text, SENTENCE_COLUMNS_MAX);
     let severity = if problem.severity == Severity::Critical { "CRITICAL" } else { "WARNING " };
     let between = |from: Timestamp, to| age(Duration::from_secs(from.seconds_until(to)));
@@ -104,7 +85,7 @@ fn lines(problem: &Problem, now: Timestamp) -> Vec<String> {
     let silence =
         problem.silence.iter().map(|silence| format!("          ({})", text(&super::silence::describe(silence, now))));
     let end_note = problem.end_note.iter().map(|note| format!("          ({})", text(note)));
-    let evidence = problem.evidence.iter().map(|line| format!("          - {}", text(line)));
+    let differences = quotes.lines(&problem.differences, |_| "          - ".to_owned());
     let list = |title: &str, names: &[String], separator: &str| {
         (names.len() > 1).then(|| format!("          {title}: {}", text(&names.join(separator))))
     };
@@ -116,8 +97,8 @@ fn lines(problem: &Problem, now: Timestamp) -> Vec<String> {
         .into_iter()
         .chain(silence)
         .chain(end_note)
-        .chain(evidence)
         .chain(suspects)
+        .chain(differences)
         .chain(path)
         .chain(reference)
         .collect()

@@ -24,7 +24,7 @@ const EVENT_BYTES_MAX: usize = 1 << 20;
 
 /// Prints the response to `recent`, and then new changes. Returns when nobody reads the output any more.
 pub(super) fn follow(recent: &HistoryQuery, args: &ChangesArgs) -> Result<ExitCode> {
-    let peer = local_peer::find(&args.ask.running)?;
+    let peer = local_peer::find(&args.ask.reach.running)?;
     let json = args.ask.json.is_set;
     let filter = if args.new_outside { ChangeFilter::NewDestinations } else { ChangeFilter::All };
     block_on(async {

@@ -67,7 +67,7 @@ impl Shop {
         self.docker[1].docker(&["exec", &self.api, "sh", "-c", "echo >/fail"]);
         wait_for("a problem with a log", || {
             let problem = self.problem("")?;
-            ensure(problem["logs"].is_array(), || problem.to_string()).map(|()| problem)
+            ensure(log_of(&problem).is_some(), || problem.to_string()).map(|()| problem)
         })
     }
 
@@ -81,6 +81,11 @@ impl Shop {
     fn with_key(&self, subcommand: &str, arguments: &[&str]) -> String {
         printed(&mut control(self.mesh.hosts[0].namespaces(), &[subcommand], arguments))
     }
+}
+
+/// The first log among the differences of a problem.
+fn log_of(problem: &Value) -> Option<&Value> {
+    problem["differences"].as_array()?.iter().find_map(|difference| difference.get("log"))
 }
 
 fn start(docker: &Dockerd, service: &str, script: &str) -> String {
@@ -108,7 +113,7 @@ fn the_text_of_a_log_reaches_only_readers_with_the_role_and_outlasts_its_contain
     let mut notifications = std::iter::repeat_with(next).filter(|message| message["problem"]["subject"] == "shop/api");
     let beginning = notifications.next().expect("the iterator has no end");
     for api in shop.mesh.apis() {
-        check_viewer(&api, &problem["logs"][0]);
+        check_viewer(&api, log_of(&problem).expect("it has one"));
     }
     let [alpha, beta] = &shop.mesh.hosts[..] else { unreachable!() };
     let files_with_marker = format!("grep -rl {MARKER} {STATE_DIR} || true");
@@ -118,7 +123,7 @@ fn the_text_of_a_log_reaches_only_readers_with_the_role_and_outlasts_its_contain
     let in_memory: Vec<bool> = shop.mesh.peers.iter_mut().map(has_marker_in_memory).collect();
     assert_eq!(in_memory, [false, true]);
 
-    let line = format!("shop/api logs: FATAL unknown option {MARKER} in postgres://app:***@db/app\n");
+    let line = format!("> unknown option {MARKER} in postgres://app:***@db/app\n");
     let without_key = printed(&mut peer::command(alpha, "problems"));
     assert!(without_key.contains("--key") && !without_key.contains(MARKER), "{without_key}");
     for listed in [printed(&mut peer::command(beta, "problems")), shop.with_key("problems", &[])] {
@@ -137,6 +142,20 @@ fn the_text_of_a_log_reaches_only_readers_with_the_role_and_outlasts_its_contain
         let listed = shop.with_key("problems", &["--since", "1h"]);
         ensure(listed.contains(&line), || listed)
     });
+}
+
+#[test]
+fn a_new_error_is_shown_without_a_problem() {
+    let lab = lab!();
+    peer::at_double_speed();
+    let host = lab.host("alpha");
+    let docker = Dockerd::start(&host);
+    // An error is new only after a time without it.
+    start(&docker, "worker", "echo INFO ready; sleep 60; while sleep 1; do echo ERROR no price; done");
+    let _peer = Peer::launch(&host, &[]);
+    wait_line(&host, "problems", &[], &["IN A LOG", "shop/worker keeps logging a new error"]);
+    let changes = printed(&mut peer::command(&host, "changes"));
+    assert!(changes.contains("keeps logging a new error") && changes.contains("> no price"), "{changes}");
 }
 
 #[test]
@@ -267,7 +286,7 @@ fn a_demo_has_logs_without_a_login() {
 }
 
 #[test]
-fn the_headline_has_the_last_words_of_containers_of_podman_and_containerd() {
+fn a_problem_has_the_last_words_of_containers_of_podman_and_containerd() {
     let lab = lab!();
     let host = lab.host("alpha");
     let podman = Podman::start(&host);
@@ -280,6 +299,6 @@ fn the_headline_has_the_last_words_of_containers_of_podman_and_containerd() {
     host.run("pkill", &["-USR1", "--full", "^[^ ]*sh -c trap"]);
     wait_for("both quotes", || {
         let listed = printed(&mut peer::command(&host, "problems"));
-        ensure(listed.matches("crashed with exit code 3: no price").count() == 2, || listed)
+        ensure(listed.matches("> no price").count() == 2, || listed)
     });
 }

@@ -38,7 +38,7 @@ fn a_lost_host_stays_over_restarts_until_it_is_removed() {
     mesh.peers.remove(1).process().signal(Signal::KILL);
     let beginning = next_loss(&messages);
     assert_eq!(beginning["text"], "Critical: gamma does not respond.");
-    assert!(beginning["problem"]["evidence"].to_string().contains("scope host rm gamma"), "{beginning}");
+    assert!(beginning["problem"]["differences"].to_string().contains("scope host rm gamma"), "{beginning}");
 
     // After this, no mesh knows gamma.
     mesh.peers[0].process().signal(Signal::TERM);

@@ -60,7 +60,7 @@ fn an_outage_causes_one_notification_and_one_recovery_although_the_sender_is_kil
     let end = next("gamma/db");
     assert_eq!((&end["status"], &end["problem"]["id"]), (&"resolved".into(), &beginning["problem"]["id"]));
     let listed = String::from_utf8(peer::run(&host, "problems", &["--since", "1d"]).stdout).expect("a text");
-    assert!(listed.contains("gamma/db is paused, ended ") && listed.contains("- gamma/db is paused\n"), "{listed}");
+    assert!(listed.contains("gamma/db is paused, ended "), "{listed}");
     assert!(messages.try_iter().all(|message| message["problem"]["subject"] != "gamma/db"));
 }
 
@@ -252,7 +252,7 @@ fn e_mail_arrives_only_over_a_connection_that_the_url_allows() {
         let message = format!("ada@example.org ops+{number}@example.org\n[scope] Critical: This is a test of scope\n");
         assert_eq!(inbox.text().contains(&message), want.starts_with("sent"), "{url}: {}", inbox.text());
     }
-    assert!(inbox.text().contains("Nothing is broken") && inbox.text().contains("- somebody has asked"));
+    assert!(inbox.text().contains("Nothing is broken: somebody has asked"), "{}", inbox.text());
 }
 
 #[test]

@@ -4,14 +4,14 @@
 //! ```text
 //! failed connections and look-ups ──▶ failing edges ─┐
 //! requests ─────────────────────────▶ requests ──────┼──▶ symptoms
-//! own edges after a change ─────────▶ anomalies ─────┤
-//! the logs at their ends ───────────▶ new errors ────┤
-//! the logs of opaque servers ───────▶ failures ──────┤
+//! own edges, new errors in logs ────▶ anomalies ─────┤
+//! regular messages in logs ─────────▶ ceased work ───┤
 //! rules of the operator ────────────▶ alerts ────────┤
 //! usage of limits, containers ──────▶ conditions ────┘
 //! own edges, requests ──────────────▶ dependencies ──┬──▶ reports
 //! containers, files, load ──────────▶ changes ───────┤
-//! the logs of suspects ─────────────▶ quotes ────────┘
+//! runs, servers, statuses, usage ───▶ shifts ────────┤
+//! unusual messages in logs ─────────▶ notes ─────────┘
 //! ```
 //!
 //! The module `evidence` decides when bad observations are more than chance. If they cease because the clients have given up, `unresolved`
@@ -29,14 +29,12 @@ mod evidence;
 mod exchanges;
 mod failing_edges;
 mod log_detector;
-mod new_errors;
-mod opaque_servers;
 mod past_use;
-mod quotes;
 mod requests;
 mod round;
 mod runtimes;
 mod services;
+mod shifts;
 mod transport;
 mod unresolved;
 
@@ -61,15 +59,14 @@ use changes::Changes;
 use conditions::Conditions;
 use dependencies::Dependencies;
 use failing_edges::FailingEdges;
-pub use log_detector::{LogDetector, LogFindings, LogInterest};
-pub use new_errors::LogBaselines;
+use log_detector::InquirySearch;
+pub use log_detector::{FollowedLogs, LogDetector, LogFindings, LogInterest, LogReading, LogRequest, Quote};
 pub use past_use::Destinations;
 use past_use::PastUse;
-use quotes::SuspectSearch;
-pub use quotes::{LogReading, LogRequest, Quote};
 use requests::{RequestBaselines, Requests};
 use round::{BadSignal, Reports, Round, Serials, Stage};
 use services::{Excuses, Services};
+use shifts::{Habits, Shifts};
 use unresolved::Unresolved;
 
 /// This number of symptoms of each subject is published before further ones.
@@ -87,6 +84,8 @@ pub struct Baselines {
     requests: RequestBaselines,
     traffic: Anomalies,
     excuses: Excuses,
+    #[serde(default)]
+    habits: Habits,
 }
 
 /// Turns the signals of one host into its symptoms and its reports about workloads.
@@ -102,7 +101,8 @@ pub struct Detector {
     changes: Changes,
     services: Services,
     anomalies: Anomalies,
-    suspects: SuspectSearch,
+    shifts: Shifts,
+    inquiries: InquirySearch,
     alerts: Alerts,
     serials: Serials,
     symptoms: Vec<Symptom>,
@@ -133,7 +133,8 @@ impl Detector {
             changes: Changes::default(),
             services: Services::default(),
             anomalies: Anomalies::default(),
-            suspects: SuspectSearch::default(),
+            shifts: Shifts::default(),
+            inquiries: InquirySearch::default(),
             alerts: Alerts::default(),
             serials: Serials::default(),
             symptoms: Vec::new(),
@@ -161,6 +162,7 @@ impl Detector {
     ) {
         self.past.restore(destinations);
         self.dependencies.restore(&reports);
+        self.shifts.restore(&reports);
         self.changes.restore(reports);
         self.conditions.restore(&symptoms);
         let is_long_pause = pause.start.0.abs_diff(pause.end.0) / 1000 > SHORT_PAUSE_MAX.as_secs();
@@ -187,6 +189,7 @@ impl Detector {
         self.requests.restore(usual.requests);
         self.anomalies = usual.traffic;
         self.services.restore(usual.excuses);
+        self.shifts.habits = usual.habits;
     }
 
     /// Returns the baselines of this host, so that the peer can save them.
@@ -196,6 +199,7 @@ impl Detector {
             requests: self.requests.usual(),
             traffic: self.anomalies.saved(),
             excuses: self.services.excuses.clone(),
+            habits: self.shifts.habits.clone(),
         }
     }
 
@@ -220,10 +224,12 @@ impl Detector {
         self.past.follow(round, &mut self.changes);
         self.changes.follow(round, signals);
         self.dependencies.follow(round, &exchanges);
+        self.shifts.follow(round, &exchanges, &self.dependencies);
         self.services.follow(round, &exchanges, &self.symptoms);
 
         let mut observations = self.anomalies.round(round, signals, &exchanges, &self.dependencies);
-        observations.extend(logs.observations(now, &self.suspects));
+        observations.extend(logs.observations(now));
+        observations.retain(|of_log| !self.inquiries.has_outage_near(of_log.since.at));
         observations.into_iter().for_each(|observation| self.conditions.note(observation, round));
         let mut verdicts = self.conditions.round(round, signals, &self.past, &mut self.serials);
         for verdict in &mut verdicts {
@@ -257,11 +263,7 @@ impl Detector {
         symptoms.truncate(Symptom::PER_HOST_MAX);
         self.reports.truncate(WorkloadReport::PER_HOST_MAX);
         self.symptoms = symptoms;
-        LogInterest {
-            suspects: self.suspects.round(round),
-            anomalies: new_errors::ends_of_anomalies(round),
-            opaque_servers: opaque_servers::of_round(&exchanges),
-        }
+        LogInterest { inquiries: self.inquiries.round(round) }
     }
 
     /// The current symptoms.
@@ -345,6 +347,7 @@ impl Detector {
         let mut reports = Reports::default();
         self.dependencies.add_to(&mut reports);
         self.changes.add_to(&mut reports);
+        self.shifts.add_to(&mut reports);
         self.conditions.certificates.add_to(&mut reports);
         logs.add_to(&mut reports, round);
         for BadSignal { subject, kind, since, .. } in pending {

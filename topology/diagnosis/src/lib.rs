@@ -8,6 +8,7 @@
 //!
 //! - The [`Detector`] remembers what is usual on its host, and publishes a symptom while a signal stays bad.
 //! - [`diagnose`] is a function of the cluster alone, so all peers and all past moments agree. It finds the cause of each symptom.
+//! - [`differences`] compares any period with the time before it. The same comparison gives each problem its evidence and its suspects.
 //! - The [`Tracker`] follows the problems through time, so that an outage remains one entry while its diagnosis changes.
 #![forbid(unsafe_code)]
 
@@ -23,13 +24,15 @@ mod tracker;
 mod unknowns;
 mod wording;
 
-pub use blame::diagnose;
+pub use blame::{diagnose, differences, new_errors};
 pub use detector::{
-    Baselines, Destinations, Detector, LogBaselines, LogDetector, LogFindings, LogInterest, LogReading, LogRequest,
+    Baselines, Destinations, Detector, FollowedLogs, LogDetector, LogFindings, LogInterest, LogReading, LogRequest,
     Quote,
 };
 pub use endpoint::{is_use, qualified};
-pub use problem::{Basis, PROBLEMS_MAX, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity};
+pub use problem::{
+    Basis, Difference, DifferenceKind, PROBLEMS_MAX, PathStep, Problem, ProblemEdge, QuotedLog, Severity,
+};
 pub use silences::{Cause, Silence, SilenceKind, Silences};
 pub use topology::Moment;
 pub use topology::model::kind::{Kind, KindClass};

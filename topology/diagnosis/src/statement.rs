@@ -75,8 +75,7 @@ impl Statement {
             SymptomKind::Degraded(_)
             | SymptomKind::Failing(_)
             | SymptomKind::LockWait { .. }
-            | SymptomKind::LoggedFailure { .. }
-            | SymptomKind::NewErrors
+            | SymptomKind::WorkCeased
             | SymptomKind::PacketLoss { .. }
             | SymptomKind::PortClosed(_)
             | SymptomKind::TrafficAnomaly { .. }
@@ -143,7 +142,7 @@ impl Statement {
     /// `client` is the name of the client, if it is known.
     pub(crate) fn of_requests(degradation: &Degradation, client: Option<&str>) -> Self {
         let code = degradation.error.filter(|code| code.is_specific());
-        let in_brackets = code.map(|code| format!(" ({code})")).unwrap_or_default();
+        let in_brackets = code.map(|code| format!(" ({})", code.with_name())).unwrap_or_default();
         if let Some(error) = degradation.error
             && let Some(cause) = cause_of(error, client)
         {
@@ -242,8 +241,9 @@ fn out_of_memory(container: Option<&Container>) -> String {
 }
 
 /// The failure as the client of the edge sees it, without the subject of the sentence.
-pub(crate) fn seen_by_client(FailingEdge { failure, destination, server, .. }: &FailingEdge) -> String {
-    let is_named = !destination.contains(&server.name);
+pub(crate) fn seen_by_client(client: &str, FailingEdge { failure, destination, server, .. }: &FailingEdge) -> String {
+    // The address of the loopback interface belongs to the client itself.
+    let is_named = !destination.contains(&server.name) && server.name != client;
     let to = if is_named { format!("{} at {destination}", server.name) } else { destination.clone() };
     match failure {
         Failure::Refused => format!("cannot connect to {to}: connection refused"),

@@ -16,14 +16,14 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::time::Duration;
 
-use topology::model::kind::Tag;
+use topology::model::kind::{KindClass, Tag};
 use topology::{Cluster, Timestamp, Timing};
 
 use self::descriptions::{
     common_effect, has_other_cause, has_other_lost_hosts, has_own_impact, is_better_description, is_correction,
     is_guess, is_new_fault_of, names_better_cause,
 };
-use crate::problem::{Basis, LIST_MAX, PROBLEMS_MAX, Problem, Severity, id_of, reference};
+use crate::problem::{Basis, LIST_MAX, PROBLEMS_MAX, Problem, ProblemEdge, Severity, id_of, reference};
 use crate::wording::cut;
 use crate::{Moment, Silence, SilenceKind, Silences};
 use witnesses::Absence;
@@ -265,8 +265,7 @@ impl Tracker {
             }
             problem.since = open.map_or(now.at, |open| open.since);
             problem.reference = reference(&problem.id, problem.since);
-            problem.logs.retain(|log| log.quote >= last_end.0);
-            problem.before_quote.take_if(|_| problem.logs.is_empty());
+            problem.differences.retain(|difference| difference.log.is_none() || difference.since >= last_end);
         }
         Some(problem)
     }
@@ -483,26 +482,24 @@ impl Outage {
         self.remember(&old);
     }
 
-    /// Keeps the beginning, the logs and the effects of another description. An old warning does not make an outage older.
+    /// Keeps the beginning, the differences and the effects of another description. An old warning does not make an outage older.
     fn remember(&mut self, other: &Problem) {
         let best = &mut self.best;
         if other.severity <= best.severity {
             best.since = best.since.min(other.since);
         }
-        // A log is read some seconds after the beginning, when the first symptoms can have gone already.
-        if best.logs.is_empty() && other.id == best.id {
-            best.logs.clone_from(&other.logs);
-            if other.kind == best.kind && other.before_quote.is_some() {
+        // Logs are read some seconds after the beginning, and the differences fade before the outage ends.
+        let weight = |problem: &Problem| problem.differences.iter().map(|it| u32::from(it.weight)).sum::<u32>();
+        if other.id == best.id && weight(other) > weight(best) {
+            best.differences.clone_from(&other.differences);
+            if other.kind == best.kind && other.summary.starts_with(&best.summary) {
                 best.summary.clone_from(&other.summary);
-                // Both have the same metrics.
-                best.evidence.clone_from(&other.evidence);
-                best.before_quote.clone_from(&other.before_quote);
             }
         }
         self.remember_effects(other);
     }
 
-    /// Keeps the names, the sites and the changes of another description.
+    /// Keeps the names and the sites of another description.
     fn remember_effects(&mut self, other: &Problem) {
         let best = &mut self.best;
         best.notified = best.notified.or(other.notified);
@@ -510,7 +507,6 @@ impl Outage {
         best.sites.sort();
         best.sites.dedup();
         best.sites.truncate(LIST_MAX);
-        best.add_changes(other.changes.iter().cloned());
         for name in other.explains.iter().chain([&other.subject]) {
             if *name != best.subject && !best.explains.contains(name) && best.explains.len() < 2 * LIST_MAX {
                 best.explains.push(name.clone());
@@ -570,7 +566,14 @@ impl Outage {
     }
 
     fn is_former_effect(&self, problem: &Problem) -> bool {
-        self.best.explains(problem) || self.best.id == problem.id
+        let has_same_edge = |edge: &ProblemEdge| {
+            self.best
+                .edges
+                .iter()
+                .any(|old| (&old.client.name, &old.destination) == (&edge.client.name, &edge.destination))
+        };
+        let is_same_failure = problem.severity >= self.best.severity && problem.edges.iter().any(has_same_edge);
+        self.best.explains(problem) || self.best.id == problem.id || is_same_failure
     }
 
     /// After the clients have given up, the edges from an effect to its cause expire. That makes it no outage of its own.
@@ -582,7 +585,10 @@ impl Outage {
     /// Whether a problem has a fault of its own, which this outage does not explain.
     fn is_new_cause(&self, problem: &Problem, now: Moment) -> bool {
         let is_former_effect = self.is_former_effect(problem);
-        let is_own_fault = problem.basis == Basis::Fault && !(is_former_effect && self.is_quiet_effect(problem));
+        // A proxy passes on the error codes of its server.
+        let is_still_effect =
+            is_former_effect && (self.is_quiet_effect(problem) || problem.class == KindClass::Degraded);
+        let is_own_fault = problem.basis == Basis::Fault && !is_still_effect;
         is_own_fault && (self.has_cause || (!is_former_effect && self.is_settled(problem, now)))
     }
 

@@ -4,6 +4,7 @@ use std::str::FromStr;
 use std::sync::LazyLock;
 
 use regex::bytes::Regex;
+use serde::{Deserialize, Serialize};
 
 use crate::pattern;
 
@@ -24,7 +25,7 @@ static SYSLOG_PRIORITY: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// How serious a message is. The numbers are part of the API.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Level {
     /// Also `trace`.
     Debug = 1,

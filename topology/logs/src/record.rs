@@ -40,13 +40,22 @@ impl<'a> Record<'a> {
     }
 
     fn of_json(text: &'a str) -> Option<Self> {
-        let object: Value = serde_json::from_str(text).ok()?;
+        let Ok(object) = serde_json::from_str::<Value>(text) else { return Self::of_damaged_json(text) };
         let nested = |name: &str| name.split_once('.').and_then(|(outer, inner)| object.get(outer)?.get(inner));
         Some(Self::of_fields(text, |name| match object.get(name).or_else(|| nested(name))? {
             Value::String(value) => Some(value.clone()),
             Value::Number(value) => Some(value.to_string()),
             _ => None,
         }))
+    }
+
+    /// A masked secret or the limit of a line can break the syntax. The fields with a text are still readable then.
+    fn of_damaged_json(text: &'a str) -> Option<Self> {
+        let record = Self::of_fields(text, |name| {
+            let (_, value) = text.split_once(&format!("\"{name}\":"))?;
+            serde_json::Deserializer::from_str(value).into_iter::<String>().next()?.ok()
+        });
+        (record.message != text).then_some(record)
     }
 
     /// `None` unless the whole line consists of pairs such as `key=value` and `key="some value"`.

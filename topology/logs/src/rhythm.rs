@@ -1,17 +1,20 @@
 //! Tracks how often and how regularly a log message occurs.
 
 use jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
 
-use crate::explanation::SILENCE_FACTOR;
-
-/// Messages within this time can belong to one visit.
+/// Messages within this time can belong to one visit, so together they are one *burst*.
 pub(crate) const BURST: SignedDuration = SignedDuration::from_secs(10);
 
-/// A message is repeated if it has occurred in this many bursts.
-pub(crate) const BURSTS_MIN: u32 = 3;
+/// A longer pause ends a rhythm.
+const PAUSE_MAX: SignedDuration = SignedDuration::from_mins(2);
 
-/// The times of the messages with one template, since their last long silence.
-#[derive(Debug)]
+/// A message has ceased after this many of its longest pauses. If it occurs at random times, one pause in 210 is that long after seven
+/// bursts, and one in 8,855 after twenty.
+const CEASED_AFTER_PAUSES: i32 = 4;
+
+/// The times of similar messages without a long pause between them.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Rhythm {
     pub(crate) first: Timestamp,
     pub(crate) last: Timestamp,
@@ -27,27 +30,26 @@ impl Rhythm {
         Self { first: time, last: time, bursts: 1, burst_at: time, longest_pause: BURST }
     }
 
-    /// Adds a message that is later than the last one.
     pub(crate) fn note(&mut self, time: Timestamp) {
-        let pause = time.duration_since(self.last);
-        if self.is_long_silence(pause) {
-            *self = Self { longest_pause: self.longest_pause, ..Self::new(time) };
-            return;
-        }
-        self.longest_pause = self.longest_pause.max(pause);
-        self.last = time;
+        self.longest_pause = self.longest_pause.max(time.duration_since(self.last));
+        self.last = self.last.max(time);
         if time.duration_since(self.burst_at) >= BURST {
             self.burst_at = time;
             self.bursts = self.bursts.saturating_add(1);
         }
     }
 
-    pub(crate) fn is_repeated(&self) -> bool {
-        self.bursts >= BURSTS_MIN
+    /// Whether a message at this time begins a new rhythm.
+    pub(crate) fn is_over(&self, time: Timestamp) -> bool {
+        time.duration_since(self.last) > PAUSE_MAX
     }
 
-    /// Whether the message is new again after this time without it.
-    pub(crate) fn is_long_silence(&self, silence: SignedDuration) -> bool {
-        self.bursts > 1 && silence >= self.longest_pause.saturating_mul(SILENCE_FACTOR)
+    /// Whether a silence is too long to be one of its pauses.
+    pub(crate) fn has_ceased_after(&self, silence: SignedDuration) -> bool {
+        silence >= self.longest_pause.saturating_mul(CEASED_AFTER_PAUSES)
+    }
+
+    pub(crate) fn length(&self) -> SignedDuration {
+        self.last.duration_since(self.first)
     }
 }

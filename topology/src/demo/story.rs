@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::container::{DemoContainer, address};
 use super::{Demo, DemoHost, Setup};
 use crate::model::fact::{
-    Change, ChangeAction, Degradation, Dependency, Fact, FailingEdge, Failure, LogNote, ResourceLimits,
+    Change, ChangeAction, Degradation, Dependency, Fact, FailingEdge, Failure, LogNote, MessageKind, ResourceLimits,
     SettingDifference, Symptom, SymptomEndpoint, SymptomKind, Traffic, Visibility, WorkloadReport, Worse,
 };
 use crate::model::id::Timestamp;
@@ -108,7 +108,6 @@ impl Demo {
                 is_from_start: container.image() == SLOW_IMAGE,
                 has_good_replica: false,
                 worse,
-                mirrors: None,
                 error: None,
                 waiting: None,
                 is_sql: false,
@@ -139,7 +138,8 @@ impl Demo {
             port: server.service.port.unwrap_or_default(),
             address: None,
             visibility: Visibility::Errors,
-            traffic: Traffic::Steady,
+            // Only the clients in `PATH` have symptoms. With steady traffic, the others would prove that a slow server works.
+            traffic: if server.scene == Scene::SlowApi { Traffic::Irregular } else { Traffic::Steady },
         }));
         if container.image() == SLOW_IMAGE {
             let image = SettingDifference::Image(container.service.image.into(), SLOW_IMAGE.into());
@@ -149,14 +149,16 @@ impl Demo {
             let (_, at) = self.setup.scene_at(Timestamp(since.0.saturating_sub(1)));
             let limits = SettingDifference::Limits(Box::new(SEARCH_LIMITS.map(memory_limit)));
             report.changes.push(Change::new(at, ChangeAction::Updated, vec![limits]));
-            let class = Kind::OutOfMemory;
             report.logs.push(LogNote {
                 container: container.id(),
+                number: since.0,
                 since,
-                class,
+                kind: MessageKind::LastWords,
+                class: Kind::OutOfMemory,
                 count: 1,
-                is_before_crash: true,
-                is_of_health_check: false,
+                usual_per_hour: 0,
+                is_repeated: false,
+                goes_on: false,
             });
         }
         report

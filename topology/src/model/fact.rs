@@ -13,6 +13,7 @@ mod log_note;
 mod monitoring;
 mod object;
 mod object_change;
+mod shift;
 mod silence;
 mod site;
 mod source_mode;
@@ -34,13 +35,14 @@ pub use certificate::Certificate;
 pub use change::{Change, ChangeAction, Edit, SettingDifference, SettingList};
 pub use change_detail::ChangeDetail;
 pub use container::{ContainerExit, ExitCause, ResourceLimits, SettingHashes};
-pub use log_note::LogNote;
+pub use log_note::{LogNote, MessageKind};
 pub use monitoring::{Candidacy, LastMessage, Monitoring, Notifier, PageOffer, SharedChecks};
 pub use object::{
     CompleteSet, Dialled, IngressRoute, Member, Object, ObjectKind, PodOwner, PodStatus, ServicePort, ServiceSpec,
     Trouble, TroubleKind, WarningEvent, WatchOffer,
 };
 pub use object_change::{FieldChange, ObjectChange};
+pub use shift::{Resource, Shift, ShiftKind};
 pub use silence::LabelSilence;
 pub use site::{CheckFailure, NotChecked, Site, SiteSource, SiteState};
 pub use source_mode::SourceMode;

@@ -8,6 +8,7 @@
 //! Columns of ascending numbers are encoded as differences. This saves a quarter of the compressed size on a busy host.
 
 mod containers;
+mod error_names;
 mod flows;
 mod limits;
 mod quantized;

@@ -13,13 +13,11 @@ pub struct QuotedMessage {
     pub time: Timestamp,
     /// The main line, with at most 600 bytes. For a stack trace, this is the exception with the cause.
     pub headline: String,
-    /// The headline without the time and the level, with at most 160 bytes. It can end the summary of a problem.
+    /// The headline without the time and the level, with at most 240 bytes. It is short enough for a list.
     #[serde(default)]
     pub gist: String,
     /// Its first 20 lines, each of at most 240 bytes. Empty if the headline is its only line.
     pub lines: Vec<String>,
-    /// Number of similar messages since the beginning of the problem, in the lines that the host has read.
-    pub count: u32,
     /// The kind of error.
     pub class: Kind,
 }

@@ -126,6 +126,10 @@ pub struct Problems {
     /// What scope should see but does not, one sentence each. All is well only if this is empty too.
     #[serde(default)]
     pub unknowns: Vec<String>,
+    /// The new errors that go on in the logs, one for each workload, the newest first. They cause no notification, but all is well only
+    /// if there are none.
+    #[serde(default, rename = "newErrors")]
+    pub new_errors: Vec<topology::problem::Difference>,
     /// The start of this peer. It does not know the problems of times at which it did not run. Only with the parameter `since`.
     #[serde(default, rename = "watchedSince", skip_serializing_if = "Option::is_none")]
     pub watched_since: Option<String>,

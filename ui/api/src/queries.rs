@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use topology::changes::Change;
 use topology::model::rfc3339;
+use topology::problem::Difference;
 use topology::{HostId, Timestamp};
 use utoipa::ToSchema;
 
@@ -13,6 +14,10 @@ pub struct QueryResponse {
     /// The time of the response.
     #[serde(with = "rfc3339")]
     pub time: Timestamp,
+    /// The five most telling differences between the period and the time before it, the best first. They cover the last day. Empty
+    /// with the parameter `only`.
+    #[serde(default)]
+    pub differences: Vec<Difference>,
     /// The changes, the newest first.
     pub changes: Vec<Located<Change>>,
     /// Which hosts the rows cover.

@@ -79,8 +79,8 @@ pub trait HostControls: Send + Sync + 'static {
         refuse()
     }
 
-    /// The messages from the log of a container that explain a problem. They outlast both. See [`topology::problem::QuotedLog`].
-    fn quote(&self, _id: &str, _number: u64) -> Option<Vec<QuotedMessage>> {
+    /// An unusual message from the log of a container. It outlasts the container. See [`topology::problem::QuotedLog`].
+    fn quote(&self, _id: &str, _number: u64) -> Option<QuotedMessage> {
         None
     }
 

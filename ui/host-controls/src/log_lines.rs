@@ -37,6 +37,8 @@ pub fn lines_of(output: OutputStream) -> impl Stream<Item = io::Result<Vec<Line>
 /// Which lines [`last_lines`] returns, and what this may cost.
 #[derive(Clone, Copy, Debug)]
 pub struct LastLines {
+    /// Older lines may be left out.
+    pub since: Timestamp,
     /// No line is later.
     pub until: Timestamp,
     /// Maximum number of lines.
@@ -58,11 +60,13 @@ pub async fn last_lines(host: &dyn HostControls, id: &str, wanted: LastLines) ->
     let mut tail = Some(wanted.count);
     let mut previous_first = None;
     loop {
-        let output = host.logs(id, LogOptions { tail, timestamps: true, ..LogOptions::default() }).await?;
+        let options = LogOptions { tail, since: wanted.since.as_second(), timestamps: true, follow: false };
+        let output = host.logs(id, options).await?;
         let Attempt { first, lines, is_full, .. } =
             Attempt::read(output, wanted).await.map_err(|error| ControlError::Failed(error.to_string()))?;
         // Lines can have equal times and texts, so their number counts too.
-        let has_reached_start = previous_first.replace((first.clone(), lines.len())) == Some((first, lines.len()));
+        let has_reached_start = first.as_ref().is_none_or(|first| first.time <= wanted.since)
+            || previous_first.replace((first.clone(), lines.len())) == Some((first, lines.len()));
         if is_full || has_reached_start || tail.is_none() {
             return Ok(lines.into());
         }

@@ -132,24 +132,24 @@ pub(crate) async fn logs(
     Ok(([(CONTENT_TYPE, media_type)], Body::from_stream(body)).into_response())
 }
 
-/// The messages from the log of a container that explain a problem, the best first.
+/// An unusual message from the log of a container.
 ///
-/// A problem names them in `logs`. The host keeps them after the problem has ended and the container was removed. Secrets are masked.
-#[utoipa::path(get, path = "/api/hosts/{host}/containers/{id}/quotes/{quote}", responses((status = 200, body = Vec<QuotedMessage>)))]
+/// A difference names it in `log`. The host keeps it after its problem has ended and the container was removed. Secrets are masked.
+#[utoipa::path(get, path = "/api/hosts/{host}/containers/{id}/quotes/{quote}", responses((status = 200, body = QuotedMessage)))]
 pub(crate) async fn quote(
     State(api): State<Arc<HostApi>>,
     caller: Caller,
     path: Result<Path<(String, String, u64)>, PathRejection>,
-) -> Result<Json<Vec<QuotedMessage>>, ApiError> {
+) -> Result<Json<QuotedMessage>, ApiError> {
     let (_, id, number) = path_parameters(path)?;
     let action = AuditedAction::new(&api.auth, &caller, "logs", &id)?;
-    let messages = async {
+    let message = async {
         api.check_unit(&id, caller.host_access(&api.auth)).await?;
         api.host
             .quote(&id, number)
-            .ok_or_else(|| ControlError::NotFound("its host no longer has these lines".to_owned()))
+            .ok_or_else(|| ControlError::NotFound("its host no longer has this message".to_owned()))
     };
-    Ok(Json(action.record(messages.await)?))
+    Ok(Json(action.record(message.await)?))
 }
 
 impl LogQuery {
@@ -215,8 +215,12 @@ async fn lines(
 ) -> Result<BoxStream<'static, io::Result<Vec<Line>>>, ControlError> {
     if let Some((until, tail)) = until.zip(options.tail) {
         let count = tail.min(OLDER_LINES_MAX);
-        let mut lines =
-            last_lines(host, id, LastLines { until, count, bytes_max: OLDER_BYTES_MAX, may_read_all: true }).await?;
+        let mut lines = last_lines(
+            host,
+            id,
+            LastLines { since: Timestamp::UNIX_EPOCH, until, count, bytes_max: OLDER_BYTES_MAX, may_read_all: true },
+        )
+        .await?;
         lines.retain(|line| line.time.as_second() >= options.since);
         return Ok(stream::iter([Ok(lines)]).boxed());
     }

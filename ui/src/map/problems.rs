@@ -7,7 +7,7 @@ use api::map::Problems;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
-use diagnosis::{Problem, Silences, diagnose, unknowns};
+use diagnosis::{Problem, Silences, diagnose, new_errors, unknowns};
 use tokio::time::sleep;
 use topology::{Cluster, Timestamp};
 
@@ -73,6 +73,7 @@ fn list(api: &MapApi, shown: &Shown, ended_since: Option<Timestamp>, reference: 
     let mut unknowns = unknowns(&cluster);
     unknowns.extend(sites::unknowns(&cluster, &shown.watched()));
     unknowns.retain(|unknown| problems.iter().all(|problem| problem.summary != *unknown));
+    let new_errors = new_errors(&cluster);
     let tracker = api.problems.tracker();
     if let Some(reference) = reference {
         let found = tracker.find(reference);
@@ -83,6 +84,7 @@ fn list(api: &MapApi, shown: &Shown, ended_since: Option<Timestamp>, reference: 
             problems: open.or(found).into_iter().collect(),
             silences,
             unknowns,
+            new_errors,
             watched_since: None,
             notify_advice: None,
         };
@@ -100,5 +102,5 @@ fn list(api: &MapApi, shown: &Shown, ended_since: Option<Timestamp>, reference: 
     let knows_start = ended_since.is_some() && !api.is_tenant;
     let watched_since = knows_start.then(|| api.server.started.to_string());
     let notify_advice = notifiers::single_sender_advice(&cluster).filter(|_| !api.is_tenant);
-    Problems { problems, silences, unknowns, watched_since, notify_advice }
+    Problems { problems, silences, unknowns, new_errors, watched_since, notify_advice }
 }

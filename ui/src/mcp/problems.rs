@@ -6,7 +6,7 @@ use api::client::encoded;
 use api::map::Problems;
 use api::queries::{HostNote, QueryResponse};
 use api::sites::Sites;
-use diagnosis::{Problem, QuotedLog};
+use diagnosis::{Difference, Problem, QuotedLog};
 use futures_util::future::join_all;
 use history::changes::{Change, End};
 use logs::QuotedMessage;
@@ -17,8 +17,8 @@ use tokio::time::timeout;
 
 use super::api_client::{ApiClient, ToolError};
 
-/// Only this number of problems get the lines from their logs, because each log is a request to its host.
-const QUOTED_PROBLEMS_MAX: usize = 5;
+/// Only this number of problems and of new errors get the lines from their logs, because each is a request to its host.
+const QUOTED_MAX: usize = 5;
 
 /// A silent host must not delay the list.
 const QUOTE_DEADLINE: Duration = Duration::from_secs(3);
@@ -59,51 +59,55 @@ pub(super) async fn sites(api: ApiClient, query: SitesQuery) -> Result<Value, To
 
 pub(super) async fn problems(api: ApiClient, query: ProblemsQuery) -> Result<Value, ToolError> {
     let parameters = [("since", query.since.as_deref()), ("reference", query.reference.as_deref())];
-    let Problems { problems, unknowns, .. } = api.get("/api/problems", &parameters).await?;
+    let Problems { problems, unknowns, new_errors, .. } = api.get("/api/problems", &parameters).await?;
     if problems.is_empty() && query.reference.is_some() {
         return Err(ToolError::NoOutage);
     }
-    let quoted = problems.iter().take(QUOTED_PROBLEMS_MAX);
-    let quotes = join_all(quoted.map(|problem| join_all(problem.logs.iter().map(|log| quote(&api, log))))).await;
-    let mut problems = Vec::from_iter(problems.iter().map(describe_problem));
-    for (problem, logs) in problems.iter_mut().zip(quotes) {
-        problem["logs"] = logs.into();
-    }
-    Ok(json!({ "problems": problems, "unknowns": unknowns }))
+    let described = problems.iter().enumerate().map(async |(position, problem)| {
+        let api = Some(&api).filter(|_| position < QUOTED_MAX);
+        describe_problem(problem, &describe_differences(api, &problem.differences).await)
+    });
+    let new_errors = describe_differences(Some(&api), &new_errors[..new_errors.len().min(QUOTED_MAX)]);
+    let (problems, new_errors) = tokio::join!(join_all(described), new_errors);
+    Ok(json!({ "problems": problems, "newErrorsInLogs": new_errors, "unknowns": unknowns }))
 }
 
-fn describe_problem(problem: &Problem) -> Value {
+fn describe_problem(problem: &Problem, differences: &[Value]) -> Value {
     json!({
         "reference": problem.reference,
         "severity": problem.severity,
         "subject": problem.subject,
-        "cause": problem.summary,
+        "summary": problem.summary,
         "effect": problem.impact,
         "since": problem.since.to_string(),
         "ended": problem.until.map(|until| until.to_string()),
-        "evidence": problem.evidence,
+        "differences": differences,
         "suspectsIfUnsure": problem.suspects,
         "pathToClients": problem.path,
-        "recentChanges": problem.changes,
         "silenced": problem.silence.as_ref().map(|_| true),
     })
 }
 
-/// The lines of a log that explain a problem, or the reason why they are missing.
-async fn quote(api: &ApiClient, log: &QuotedLog) -> Value {
+/// With `api`, a difference about a log also has its lines, or the reason why they are missing.
+async fn describe_differences(api: Option<&ApiClient>, differences: &[Difference]) -> Vec<Value> {
+    let described = differences.iter().map(async |Difference { subject, kind, since, text, log, .. }| {
+        let mut described = json!({ "subject": subject, "kind": kind, "since": since.to_string(), "text": text });
+        if let Some((api, log)) = api.zip(log.as_ref()) {
+            match quote(api, log).await {
+                Ok(message) => described["untrustedLogLines"] = lines_of(message).into(),
+                Err(error) => described["logError"] = error.to_string().into(),
+            }
+        }
+        described
+    });
+    join_all(described).await
+}
+
+async fn quote(api: &ApiClient, log: &QuotedLog) -> Result<QuotedMessage, ToolError> {
+    api.check_role_for_logs()?;
     let [host, container] = [log.host.as_str(), log.container.as_str()].map(encoded);
     let path = format!("/api/hosts/{host}/containers/{container}/quotes/{}", log.quote);
-    let messages = async {
-        api.check_role_for_logs()?;
-        timeout(QUOTE_DEADLINE, api.get::<Vec<QuotedMessage>>(&path, &[])).await?
-    };
-    match messages.await {
-        Ok(messages) => {
-            let lines = Vec::from_iter(messages.into_iter().flat_map(lines_of));
-            json!({ "container": log.name, "untrustedLogLines": lines })
-        }
-        Err(error) => json!({ "container": log.name, "error": error.to_string() }),
-    }
+    timeout(QUOTE_DEADLINE, api.get(&path, &[])).await?
 }
 
 /// The headline comes first, because the lines of a long stack trace can end before it.
@@ -116,9 +120,10 @@ fn lines_of(QuotedMessage { headline, mut lines, .. }: QuotedMessage) -> Vec<Str
 pub(super) async fn changes(api: ApiClient, query: ChangesQuery) -> Result<Value, ToolError> {
     let since = query.since.as_deref().unwrap_or("1h");
     let parameters = [("since", Some(since)), ("until", query.until.as_deref()), ("host", query.host.as_deref())];
-    let QueryResponse { changes, coverage, .. } = api.get("/api/changes", &parameters).await?;
+    let QueryResponse { differences, changes, coverage, .. } = api.get("/api/changes", &parameters).await?;
     let note = |host: &HostNote| json!({ "host": host.name, "reason": host.reason });
     Ok(json!({
+        "differencesFromBefore": describe_differences(Some(&api), &differences).await,
         "changes": Vec::from_iter(changes.iter().map(|change| describe_change(&change.row))),
         "since": since,
         "historySince": coverage.known_since.map(|since| since.to_string()),

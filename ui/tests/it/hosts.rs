@@ -336,8 +336,9 @@ fn piece(channel: OutputChannel, text: &'static str) -> std::io::Result<Output> 
 }
 
 impl HostControls for FakeHost {
-    fn quote(&self, _: &str, _: u64) -> Option<Vec<logs::QuotedMessage>> {
-        Some(Vec::new())
+    fn quote(&self, _: &str, _: u64) -> Option<logs::QuotedMessage> {
+        logs::Explanation::of_last_message(&[logs::Line { text: "started".to_owned(), ..logs::Line::default() }])
+            .map(|explanation| explanation.quote)
     }
 
     fn container(&self, id: &str) -> ControlFuture<'_, ContainerState> {

@@ -31,7 +31,7 @@ pub(crate) async fn wait_problems(served: &Served, count: usize) -> Value {
 }
 
 #[tokio::test]
-async fn an_ended_problem_is_listed_on_request_with_its_evidence() {
+async fn an_ended_problem_is_listed_on_request_with_its_summary() {
     let mut served = Served::start().await;
     served.put(paused(1, "shop/db"));
     served.put(paused(2, "shop/web"));
@@ -39,7 +39,7 @@ async fn an_ended_problem_is_listed_on_request_with_its_evidence() {
     served.write(|writer| writer.apply(&peer(), [FactChange::Remove(FactKey::Symptom(1))]));
     wait_problems(&served, 1).await;
     let after = served.get("/api/problems?since=1d").await.json()["problems"].take();
-    assert_eq!((&after[0], &after[1]["evidence"]), (&before[1], &before[0]["evidence"]));
+    assert_eq!((&after[0], &after[1]["summary"]), (&before[1], &before[0]["summary"]));
     assert!(after[1]["until"].is_string(), "{after}");
     for (problem, reference) in [(&after[1], &before[0]["reference"]), (&after[0], &before[1]["id"])] {
         let found =

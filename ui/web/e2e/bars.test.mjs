@@ -34,7 +34,7 @@ const crash = (node) => ({
   subject: `tokyo/${node.label}`,
   summary: `tokyo/${node.label} has crashed with the exit code 137`,
   impact: "tokyo/client and two other workloads cannot reach it",
-  evidence: [],
+  differences: [],
   affected: [],
   edges: [],
   until: null,

@@ -24,6 +24,7 @@ const EXPECTED = {
     quietMinutes: 10,
     texts: ["api ×2", "ledger"],
     outage: "bad-deploy",
+    headline: "shop/api:1.1",
     image: "shop/api:1.1",
     path: /shop\/api[^]*shop\/web[^]*shop\/proxy/,
     logLine: "KeyError",
@@ -32,6 +33,7 @@ const EXPECTED = {
     quietMinutes: 2,
     texts: ["app ×2", "api.payments.test"],
     outage: "missing-migration",
+    headline: "lacks a table, column or database",
     image: "shop/app:1.1",
     path: /site\/app[^]*site\/haproxy/,
     logLine: "does not exist",
@@ -85,10 +87,10 @@ async function theHealthyMapHoldsStill(page) {
 
 async function theNotificationTellsAllWithoutAClick(page) {
   await openAnew(page, (await notificationAfter("break", "firing")).link);
-  await page.getByRole("heading", { name: EXPECTED.image }).waitFor();
+  await page.getByRole("heading", { name: EXPECTED.headline }).waitFor();
   await part(page, "From the cause to its users").filter({ hasText: EXPECTED.path }).waitFor();
   await part(page, "Timeline").getByText(EXPECTED.image).first().waitFor();
-  await page.getByRole("region", { name: "Log of" }).getByText(EXPECTED.logLine).first().waitFor();
+  await part(page, "What is different").getByText(EXPECTED.logLine).first().waitFor();
   await checkLooks(page, `${lab}-problem`);
   await openAnew(page);
   await waitForTexts(page, [/% errors$/]);
@@ -99,7 +101,7 @@ async function theNotificationTellsAllWithoutAClick(page) {
 async function twoActionsShowWhatHappened(page) {
   await openAnew(page);
   await page.getByRole("button", { name: "All is well" }).click();
-  await part(page, "Past problems").getByRole("button", { name: EXPECTED.image }).first().click();
+  await part(page, "Past problems").getByRole("button", { name: EXPECTED.headline }).first().click();
   await part(page, "Timeline").getByText("The problem ends").waitFor();
 }
 

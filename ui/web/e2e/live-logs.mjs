@@ -43,10 +43,9 @@ async function isRevealed(text) {
 
 async function readQuote() {
   await openProblem(viewerLink);
-  await problems.getByText(/A line of this log probably says why.*scope login/).waitFor();
+  await problems.getByText(/The message cannot be shown.*scope login/).waitFor();
   await openProblem(readerLink);
-  await problems.getByText("FATAL unknown option zebracrossing in postgres://app:***@db/app").waitFor();
-  await problems.getByRole("heading", { name: /: unknown option zebracrossing/ }).waitFor();
+  await problems.getByText("unknown option zebracrossing in postgres://app:***@db/app").waitFor();
   await picture("quote");
   await problems.getByRole("button", { name: "Show in the log" }).first().click();
   await line("INFO later 30").waitFor();

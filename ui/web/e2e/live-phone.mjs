@@ -59,10 +59,12 @@ try {
   await tap("Logs");
   await page.waitForURL(/logs=/);
   await page.reload();
-  await page.getByText("ready to serve").waitFor();
+  // The page of the problem can quote the same line.
+  const line = page.locator(".lines").getByText("ready to serve");
+  await line.waitFor();
   await look(page, "logs");
   await page.goBack();
-  await page.getByText("ready to serve").waitFor({ state: "detached" });
+  await line.waitFor({ state: "detached" });
   await look(page, "problem");
 
   await tap("Open beta/db");

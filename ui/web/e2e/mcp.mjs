@@ -31,8 +31,8 @@ for (const mode of ["legacy", "auto"]) {
   assert.doesNotMatch(JSON.stringify(tools), /"type":\[/, "some clients refuse a list of types");
 
   const [problem] = (await call(agent, "problems")).problems;
-  assert.match(problem.cause, /^shop\/api crashed with exit code 3/);
-  assert.match(problem.logs[0].untrustedLogLines.join(), new RegExp(marker));
+  assert.match(problem.summary, /^shop\/api crashed with exit code 3/);
+  assert.match(problem.differences.flatMap((it) => it.untrustedLogLines).join(), new RegExp(marker));
   const details = await call(agent, "details", { name: problem.subject });
   assert.deepEqual([details.hosts, details.facts.State], [["beta"], "Exited (3)"]);
   const { logs } = await call(agent, "logs", { name: problem.subject, level: "fatal" });

@@ -35,6 +35,16 @@ const problemPage = () => page.getByRole("article");
 const part = (name) => page.getByRole("region", { name, exact: true });
 const ago = (minutes) => new Date(Date.now() - minutes * MINUTE_MS).toISOString();
 
+const difference = (kind, minutes, text, more) => ({
+  subject: "shop/api",
+  kind,
+  since: ago(minutes),
+  text,
+  weight: 1,
+  ...more,
+});
+const REFUSAL = difference("traffic", 5, "shop/api cannot connect to <img src=x>: refused");
+
 /** The node `redis` was removed, and `api` cannot reach it. */
 function outage(api, redis, more = {}) {
   const server = partyOf("shop/redis", redis);
@@ -46,7 +56,7 @@ function outage(api, redis, more = {}) {
     subject: "shop/redis",
     summary: "shop/redis was removed",
     impact: "shop/api cannot reach it",
-    evidence: ["shop/api cannot connect to <img src=x>: refused"],
+    differences: [REFUSAL],
     affected: ["shop/api", "shop/web"],
     since: ago(5),
     until: null,
@@ -118,7 +128,7 @@ test("the link of a problem tells its story after its end, also as Markdown and 
     notified: ago(29),
     until: ago(20),
     suspects: ["shop/redis", "shop/dns"],
-    changes: [{ at: ago(31), text: "shop/redis was updated: memory limit 256 MB → 48 MB" }],
+    differences: [difference("change", 31, "shop/redis was updated: memory limit 256 MB → 48 MB"), REFUSAL],
     steps: [
       { endpoint: partyOf("shop/redis", nodes[REDIS]), impact: "was removed" },
       { endpoint: partyOf("shop/api", nodes[API]), impact: "fails 100 % of requests" },
@@ -133,7 +143,7 @@ test("the link of a problem tells its story after its end, also as Markdown and 
   await page.getByRole("button", { name: "Copy as Markdown" }).click();
   await page.getByText("Copied the problem").waitFor();
   const markdown = await page.evaluate(() => navigator.clipboard.readText());
-  assert.match(markdown, /^# Critical: shop\/redis was removed\n[^]*\\<img src=x\\>[^]*- shop\/dns\n/);
+  assert.match(markdown, /^# Critical: shop\/redis was removed\n[^]*- shop\/dns\n[^]*\\<img src=x\\>/);
 
   await page.setViewportSize({ width: 390, height: 800 });
   assert.ok(await problemPage().evaluate(({ scrollWidth, clientWidth }) => scrollWidth <= clientWidth));
@@ -143,6 +153,19 @@ test("the link of a problem tells its story after its end, also as Markdown and 
   await part("Past problems").getByRole("button", { name: "lasted 10 min" }).waitFor();
   await page.goto(`${address}#/?problem=0123456789abcdef-1`);
   await page.getByText("does not know that problem").waitFor();
+});
+
+test("a new error in a log takes the place of the green banner, and its list has the message", async () => {
+  const log = { host: "a", container: "b", quote: 1 };
+  const error = difference("log", 2, "shop/api keeps logging a new error", { log });
+  await editJson("**/api/problems*", (body) => Object.assign(body, { problems: [], newErrors: [error] }));
+  const message = { time: ago(2), headline: "ERROR no <b>price</b>", gist: "no <b>price</b>", lines: [] };
+  await page.route("**/quotes/1", (route) => route.fulfill({ json: message }));
+  await openDemo("", await demo());
+  await page.getByRole("button", { name: "No outage seen. shop/api keeps logging a new error" }).click();
+  await part("New errors in logs").getByText("no <b>price</b>").waitFor();
+  assert.equal(await page.getByText("All is well").count(), 0);
+  await assertAccessible();
 });
 
 test("the edges of the whole failing path are marked", async () => {

@@ -2,7 +2,7 @@ import { fireEvent, render, screen, cleanup, waitFor } from "@testing-library/sv
 import { afterEach, expect, test, vi } from "vitest";
 import { notice } from "../src/core/kit/notice.svelte";
 import { healthOf, type Health } from "../src/core/model/health";
-import { evidenceOf } from "../src/features/problem-page/report";
+import { differencesOf } from "../src/features/problem-page/report";
 import { parseProblems, parseSilences, type Problem, type Silence } from "../src/core/protocol/problems";
 import { problemStrings } from "../src/features/problems/strings";
 import { parsePeer, parseProbes } from "../src/core/protocol/protocol";
@@ -62,12 +62,14 @@ test("all is well only if the page is up to date, and nothing is open or unknown
     areProblemsCurrent: true,
     problems: [],
     unknowns: [],
+    newErrors: [],
     probes: PROBES.slice(0, 2),
   };
   const cases: [Partial<Knowledge>, Health][] = [
     [{}, "well"],
     [{ probes: PROBES }, "well"], // c has left on purpose
     [{ unknowns: ["db1 does not respond"] }, "unknown"],
+    [{ newErrors: [{ subject: "shop/api", kind: "log", atMs: NOW_MS, text: "", log: null }] }, "unknown"],
     [{ unknowns: ["No host reports"], probes: [] }, "unknown"],
     [{ problems: [problem()], unknowns: ["db1 does not respond"] }, "problem"],
     [{ problems: [problem({ silence: { subject: "shop/db" } })] }, "problem"],
@@ -92,8 +94,9 @@ test("a problem that has ended without a recovery says why", () => {
 
 test("only an open problem advises to remove its host", () => {
   const evidence = ["scope has lost contact with db1", "remove it with `scope host rm db1`"];
-  expect(evidenceOf(problem({ evidence }))).toEqual(evidence);
-  expect(evidenceOf(problem({ evidence, until: NOW }))).toEqual(evidence.slice(0, 1));
+  const differences = evidence.map((text) => ({ text }));
+  expect(differencesOf(problem({ differences }))).toHaveLength(2);
+  expect(differencesOf(problem({ differences, until: NOW }))).toMatchObject(differences.slice(0, 1));
 });
 
 test("the page advises the operator key only if the mesh has one", () => {

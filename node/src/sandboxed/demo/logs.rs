@@ -89,16 +89,15 @@ impl HostControls for DemoLogs {
     }
 
     /// The number of a quote is the time of the crash.
-    fn quote(&self, id: &str, number: u64) -> Option<Vec<QuotedMessage>> {
+    fn quote(&self, id: &str, number: u64) -> Option<QuotedMessage> {
         let time = Timestamp(first_message_since(id, number.saturating_sub(INTERVAL_MS))).exact();
-        Some(vec![QuotedMessage {
+        Some(QuotedMessage {
             time,
             headline: LAST_MESSAGE.into(),
             gist: LAST_MESSAGE.into(),
             lines: Vec::new(),
-            count: 1,
             class: Kind::OutOfMemory,
-        }])
+        })
     }
 }
 

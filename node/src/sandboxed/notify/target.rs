@@ -22,7 +22,7 @@ const TEXT_BYTES_MAX: usize = 1700;
 /// The flag `SUPPRESS_EMBEDS` of a message in Discord. Without it, Discord would fetch the link for a preview.
 const NO_PREVIEW: u32 = 1 << 2;
 
-/// Maximum number of lines of evidence, or of further problems, in a text message.
+/// Maximum number of further problems in a text message.
 const LINES_MAX: usize = 8;
 
 /// It is invisible, and keeps chat programs from turning `@everyone` into a mention, and `example.org` into a link.
@@ -59,8 +59,10 @@ impl NotifyTarget {
         let problem = Problem {
             id: format!("{:016x}", now.0),
             summary: "This is a test of scope".to_owned(),
-            impact: "Nothing is broken".to_owned(),
-            evidence: vec![format!("somebody has asked {} for a test message", crate::shared::own_hostname())],
+            impact: format!(
+                "Nothing is broken: somebody has asked {} for a test message",
+                crate::shared::own_hostname()
+            ),
             ..Problem::new(&subject, Kind::Test, Severity::Critical, now)
         };
         let message = Message { problem, subject, occasion: Occasion::Beginning, others: Vec::new() };
@@ -234,10 +236,17 @@ fn text(message: &Message) -> String {
     with_list(title, message.others.iter().map(headline))
 }
 
-/// The headline, and the evidence of an open problem.
+/// The headline, and the suspects and the differences of an open problem. They have no text from logs.
 fn with_evidence(message: &Message) -> String {
-    let evidence = message.problem.evidence.iter().filter(|_| message.problem.until.is_none());
-    with_list(headline(message), evidence.map(|line| one_line(line)))
+    let Problem { suspects, differences, until, .. } = &message.problem;
+    if until.is_some() {
+        return headline(message);
+    }
+    let mut title = headline(message);
+    if suspects.len() > 1 {
+        title += &format!("\nSuspects: {}", one_line(&suspects.join(", ")));
+    }
+    with_list(title, differences.iter().map(|difference| one_line(&difference.text)))
 }
 
 fn with_list(title: String, lines: impl Iterator<Item = String>) -> String {

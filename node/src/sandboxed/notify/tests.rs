@@ -1,6 +1,6 @@
 //! Peers that share one cluster and one target, in virtual time.
 
-use diagnosis::{Basis, Kind, Moment, Problem, Silence, Silences};
+use diagnosis::{Basis, Difference, DifferenceKind, Kind, Moment, Problem, Silence, Silences};
 use serde_json::{Value, json};
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{Fact, Host, SymptomEndpoint};
@@ -49,7 +49,14 @@ fn problem(subject: &str, effects: &[&str]) -> Problem {
         id: subject.to_owned(),
         summary: format!("{subject} was removed"),
         impact: "<api> cannot reach it".to_owned(),
-        evidence: vec!["api is refused".to_owned()],
+        differences: vec![Difference {
+            subject: "api".to_owned(),
+            kind: DifferenceKind::Traffic,
+            since: Timestamp(1),
+            text: "api is refused".to_owned(),
+            weight: 1,
+            log: None,
+        }],
         explains: effects.iter().copied().map(str::to_owned).collect(),
         parties: vec![SymptomEndpoint { name: subject.to_owned(), host: Some(host("server")), container: None }],
         ..Problem::new(subject, Kind::Removed, Severity::Critical, Timestamp(1))

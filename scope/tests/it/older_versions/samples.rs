@@ -3,16 +3,18 @@
 use std::collections::HashMap;
 use std::mem::discriminant;
 
-use diagnosis::{Basis, KindClass, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity, Silence};
+use diagnosis::{
+    Basis, Difference, DifferenceKind, KindClass, PathStep, Problem, ProblemEdge, QuotedLog, Severity, Silence,
+};
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{
     Anomaly, Candidacy, Certificate, Change, ChangeAction, ChangeDetail, CheckFailure, CompleteSet, ContainerExit,
     ContainerHealth, Degradation, Dependency, Edit, ExitCause, Expected, Fact, FailingEdge, Failure, IngressRoute,
-    InterfaceAddress, LabelSilence, LastMessage, Limit, LogNote, Member, Monitoring, Mount, Namespace, Notifier,
-    Object, ObjectKind, PageOffer, PodStatus, ProbeStatus, Protocol, RemoteName, ServicePort, ServiceSpec,
-    SettingDifference, SettingList, SharedChecks, Site, SiteSource, SiteState, SourceState, SourceStatus, Stall,
-    Symptom, SymptomEndpoint, SymptomKind, Traffic, Trouble, TroubleKind, UnixListener, Visibility, WatchOffer,
-    WorkloadReport, Worse,
+    InterfaceAddress, LabelSilence, LastMessage, Limit, LogNote, Member, MessageKind, Monitoring, Mount, Namespace,
+    Notifier, Object, ObjectKind, PageOffer, PodStatus, ProbeStatus, Protocol, RemoteName, Resource, ServicePort,
+    ServiceSpec, SettingDifference, SettingList, SharedChecks, Shift, ShiftKind, Site, SiteSource, SiteState,
+    SourceState, SourceStatus, Stall, Symptom, SymptomEndpoint, SymptomKind, Traffic, Trouble, TroubleKind,
+    UnixListener, Visibility, WatchOffer, WorkloadReport, Worse,
 };
 use topology::model::kind::Kind;
 use topology::model::metrics::{ErrorCode, MetricSummary, RequestProtocol};
@@ -202,14 +204,18 @@ fn symptoms() -> impl Iterator<Item = Fact> {
             is_from_start: true,
             has_good_replica: true,
             worse,
-            mirrors: Some(endpoint("shop/cache")),
         }))
     });
     let exhausted = [Cpu, Memory, Pids, OpenFiles, AcceptQueue, Space, Inodes, Conntrack]
         .map(|limit| SymptomKind::Exhausted { limit, object: "/data".to_owned(), max: 64 });
     let exit = |cause| ContainerExit { at: Timestamp(1), code: 137, cause };
     let stalled = |stall| SymptomKind::Stalled { other: endpoint("shop/db"), is_client: true, stall };
-    let traffic = |anomaly| SymptomKind::TrafficAnomaly { server: endpoint("shop/db"), port: 5432, anomaly };
+    let traffic = |anomaly| SymptomKind::TrafficAnomaly {
+        server: endpoint("shop/db"),
+        port: 5432,
+        anomaly,
+        is_error_of_server: true,
+    };
     let others = [
         Crashed(exit(ExitCause::OutOfMemory)),
         CrashLoop(exit(ExitCause::Requested)),
@@ -234,13 +240,12 @@ fn symptoms() -> impl Iterator<Item = Fact> {
         traffic(Anomaly::Ended),
         traffic(Anomaly::Moved(22)),
         traffic(Anomaly::Short),
-        SymptomKind::NewErrors,
         SymptomKind::Alert {
             rule: "cpu > 50% for 1m".to_owned(),
             metric: "CPU usage on".to_owned(),
             values: "is 70%".to_owned(),
         },
-        SymptomKind::LoggedFailure { has_replaced_work: true },
+        SymptomKind::WorkCeased,
         SymptomKind::LockWait { has_idle_transaction: true },
     ];
     (1..).zip(failing.into_iter().chain(degraded).chain(exhausted).chain(others)).map(|(serial, kind)| {
@@ -288,9 +293,24 @@ fn log_note() -> LogNote {
         since: Timestamp(1),
         class: Kind::LoginRefused,
         count: 3,
-        is_before_crash: true,
-        is_of_health_check: true,
+        number: 1,
+        kind: MessageKind::LastWords,
+        usual_per_hour: 2,
+        is_repeated: true,
+        goes_on: true,
     }
+}
+
+fn shifts() -> Vec<Shift> {
+    let code = ErrorCode { protocol: RequestProtocol::Http, number: 404 };
+    let kinds = [
+        ShiftKind::Started("shop/job:1".to_owned()),
+        ShiftKind::Ended(Some(ContainerExit { at: Timestamp(1), code: 1, cause: ExitCause::Unknown })),
+        ShiftKind::NewServer { server: "shop/db".to_owned(), port: 5432 },
+        ShiftKind::NewStatus { server: Some("example.org".to_owned()), code },
+        ShiftKind::Usage { resource: Resource::Memory, usual: 1, now: 2 },
+    ];
+    kinds.map(|kind| Shift { at: Timestamp(1), kind }).into()
 }
 
 fn workload_report() -> WorkloadReport {
@@ -322,6 +342,7 @@ fn workload_report() -> WorkloadReport {
     WorkloadReport {
         certificates: vec![certificate()],
         logs: vec![log_note()],
+        shifts: shifts(),
         subject: endpoint("shop/api"),
         servers: states.map(dependency).into(),
         ports_serving_outside: vec![443],
@@ -339,7 +360,7 @@ pub(super) fn problem() -> Problem {
     let until = Some(Timestamp(2));
     let client = endpoint("shop/api");
     let server = endpoint(&subject);
-    let LogNote { container, class, count, .. } = log_note();
+    let LogNote { container, .. } = log_note();
     let host = HostId::new("recorded").expect("an ID");
     Problem {
         sites: vec![site().url],
@@ -352,15 +373,19 @@ pub(super) fn problem() -> Problem {
         suspects: vec![subject.clone(), client.name.clone()],
         path: vec![subject.clone(), client.name.clone()],
         steps: vec![PathStep { endpoint: server.clone(), impact: "is paused".to_owned() }],
-        changes: vec![ProblemChange { at: from, text: "shop/db was updated".to_owned() }],
         notified: Some(from),
         explains: vec![client.name.clone()],
         subject: subject.clone(),
         summary: "shop/db is paused".to_owned(),
-        before_quote: None,
         impact: "shop/api cannot reach it".to_owned(),
-        evidence: vec!["shop/db is paused".to_owned()],
-        logs: vec![QuotedLog { name: subject.clone(), host, container, quote: 1, class, count }],
+        differences: vec![Difference {
+            subject: subject.clone(),
+            kind: DifferenceKind::Log,
+            since: from,
+            text: "shop/db logged a new error".to_owned(),
+            weight: 100,
+            log: Some(QuotedLog { host, container, quote: 1 }),
+        }],
         affected: vec![client.name.clone()],
         since: from,
         until,

@@ -39,8 +39,8 @@ pub(super) enum Reason<'g> {
     Comparison(Vec<&'g Subject>),
     /// Several affected subjects have it in common.
     Shared,
-    /// With a sentence for the evidence, whose subject is the candidate.
-    OpaqueEdge(&'static str),
+    /// scope cannot read its responses, but it logs a new error.
+    Log,
     DeepestImpact,
 }
 
@@ -63,7 +63,7 @@ impl<'g> Reason<'g> {
             Self::Fault => Basis::Fault,
             Self::Change(_) => Basis::Change,
             Self::Comparison(_) | Self::Shared => Basis::Comparison,
-            Self::OpaqueEdge(_) => Basis::OpaqueEdge,
+            Self::Log => Basis::Log,
             Self::Impact | Self::DeepestImpact => Basis::DeepestImpact,
         }
     }

@@ -43,7 +43,7 @@ fn finding(failed: &Failed<'_>) -> Finding {
     finding.severity = (!reported.is_pending).then_some(if is_impact { Severity::Critical } else { Severity::Warning });
     finding.is_early = reported.symptom.is_early;
     finding.quiet_since = reported.symptom.quiet_since;
-    let seen = seen_by_client(edge);
+    let seen = seen_by_client(&client.name, edge);
     let position = if finding.endpoint.name == client.name { 0 } else { finding.evidence.len() };
     finding.evidence.insert(position, format!("{} {seen}", client.name));
     finding.client = (finding.endpoint.name != client.name && !is_monitor).then(|| Subject::of(client));
@@ -101,7 +101,7 @@ fn server_has_worked(failed: &Failed<'_>) -> Option<Finding> {
 
 /// The destination has never worked, so the client has a wrong setting, or an optional server.
 fn wrong_destination(failed @ Failed { client, edge, since, .. }: &Failed<'_>) -> Finding {
-    let predicate = services::missing_port(failed).unwrap_or_else(|| seen_by_client(edge));
+    let predicate = services::missing_port(failed).unwrap_or_else(|| seen_by_client(&client.name, edge));
     let kind = if edge.lost.is_empty() { Kind::FailingDestination } else { Kind::WrongDestination };
     let mut finding = Finding::new((*client).clone(), Statement::new(kind, predicate), *since);
     finding.evidence.push(format!("scope has seen no working connection to {}", edge.destination));

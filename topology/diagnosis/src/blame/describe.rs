@@ -3,19 +3,24 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use topology::model::fact::{Change, ChangeAction, LogNote, SymptomEndpoint};
+use topology::model::fact::{ChangeAction, MessageKind, SymptomEndpoint};
 use topology::model::kind::{Kind, KindClass, Tag, Weight};
 use topology::{Cluster, Timestamp};
 
+use super::Diagnosis;
 use super::case::Reason;
+use super::comparison::{Comparison, Line, Period, compare, connected};
 use super::finding::{Detail, Finding};
-use super::graph::{Graph, KnownLog, Node};
-use super::incident::Incident;
+use super::graph::{Graph, Node};
+use super::incident::{Incident, SUSPECTS_MAX};
 use super::lost_hosts::LostHosts;
 use super::subject::Subject;
-use crate::closeness::{BEFORE_CHANGE_MS, EFFECT_LATER_MS, is_just_before, is_within};
-use crate::problem::{LIST_MAX, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity};
+use crate::closeness::BEFORE_CHANGE_MS;
+use crate::problem::{DifferenceKind, LIST_MAX, PathStep, Problem, ProblemEdge, Severity};
 use crate::wording::{cut, listed};
+
+/// A difference of this weight makes its workload a suspect.
+const SUSPECT_WEIGHT_MIN: f64 = 0.9;
 
 struct Description<'g> {
     graph: &'g Graph<'g>,
@@ -28,7 +33,7 @@ struct Description<'g> {
     since: Timestamp,
 }
 
-pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> Problem {
+pub(super) fn diagnosis<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> Diagnosis {
     let subject = &incident.cause.subject;
     let seen_at = incident.seen_at;
     let lead = graph.node(seen_at).best().expect("a verdict needs a finding");
@@ -42,33 +47,28 @@ pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> P
     let description = Description { graph, incident, subject, node: graph.node(subject), lead, seen_at, since };
 
     let severity = incident.severity(graph).unwrap_or(Severity::Warning);
-    let suspects = &incident.suspects;
-    let logs = description.logs();
     let (kind, summary) = description.summary();
-    // The log ends a summary that only says that the subject fails.
-    let log = description.node.log(since).filter(|log| {
-        (kind.is(Tag::Vague) || (kind == Kind::Slow && log.note.class == Kind::OutOfMemory))
-            && description.own_findings().first().unwrap_or(lead).error_class().is_none()
-    });
-    let words = log.and_then(|log| log.note.class.words()).map(|words| format!(": {words}"));
     let affected = description.affected(severity);
     let path = description.path();
     // Pending failures open no problem, but a problem that is open already shows them.
     let edges = BTreeSet::from_iter(incident.findings(graph).filter_map(Finding::edge));
-    let host = graph.facts.host_of(&lead.endpoint).map(|host| Subject::of(&SymptomEndpoint::of_host(&host.graph)));
-    let changes =
-        Vec::from_iter(path.iter().copied().chain(suspects).chain(&host).flat_map(|name| description.changes_of(name)));
     let sites = description.sites();
+    let impact = with_sites(graph.facts.cluster, &sites, subject, description.impact(&edges, &affected, &path));
+    let starts = Vec::from_iter([subject, seen_at].into_iter().chain(&incident.suspects).chain(&incident.also_failing));
+    let mut connected = connected(graph, &starts, since);
+    // A runtime, a network and DNS have no edges to their effects.
+    let unconnected = incident.members.iter().filter(|member| connected.iter().all(|(known, _)| known != *member));
+    connected.extend(Vec::from_iter(unconnected.take(LIST_MAX).map(|member| (*member, 1))));
+    let mut comparison = compare(graph, &connected, &incident.members, &Period::Around(since));
+    comparison.lines.extend(description.witnesses().map(|text| Line::of_reason(seen_at, since, text)));
     let mut problem = Problem {
         basis: incident.cause.reason.basis(),
-        before_quote: log.map(|_| cut(summary.clone())),
-        summary: cut(summary + &words.unwrap_or_default()),
-        impact: cut(with_sites(graph.facts.cluster, &sites, subject, description.impact(&edges, &affected, &path))),
+        differences: comparison.best(&format!("{summary}. {impact}")),
+        summary: cut(summary),
+        impact: cut(impact),
         sites: names(sites),
         quiet_since: quiet_since(graph, incident),
-        evidence: names(description.evidence(&logs)),
-        logs: logs.iter().map(|(name, log)| quoted(name, log)).collect(),
-        suspects: names(suspects),
+        suspects: names(description.suspects(&comparison)),
         steps: path.iter().take(LIST_MAX).map(|name| description.step(name)).collect(),
         path: names(path),
         affected: names(affected),
@@ -77,11 +77,14 @@ pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> P
         edges: edges.into_iter().take(LIST_MAX).cloned().collect(),
         ..Problem::new(&cut(subject.to_string()), kind, severity, since)
     };
-    problem.add_changes(changes);
     if let Some(lost) = graph.facts.lost_with(&lead.endpoint).filter(|_| kind == Kind::HostLost) {
         add_loss(&mut problem, lost, graph.facts.cluster);
     }
-    problem
+    Diagnosis {
+        problem,
+        connected: connected.into_iter().map(|(subject, _)| subject.name().to_owned()).collect(),
+        rests_on_log_or_alert: incident.rests_on_log_or_alert(graph),
+    }
 }
 
 /// The last impact of an incident whose symptoms are all quiet.
@@ -124,22 +127,6 @@ fn with_sites(cluster: &Cluster, sites: &BTreeSet<&str>, subject: &Subject, impa
     }
 }
 
-fn quoted(name: &Subject, KnownLog { host, note, .. }: &KnownLog) -> QuotedLog {
-    let LogNote { container, since, class, count, .. } = note.clone();
-    QuotedLog { name: cut(name.to_string()), host: host.clone(), container, quote: since.0, class, count }
-}
-
-fn log_evidence(name: &Subject, note: &LogNote) -> String {
-    let words = note.class.words().map(|words| format!(": {words}")).unwrap_or_default();
-    match note.count {
-        _ if note.is_of_health_check => format!("the health check of {name} fails{words}"),
-        _ if note.is_before_crash => format!("{name} logged an error just before it ended{words}"),
-        0 => format!("the last line in the log of {name} may say what it waits for"),
-        1 => format!("{name} logged a new error{words}"),
-        count => format!("{name} logged a new error at least {count} times{words}"),
-    }
-}
-
 /// Limits a list of texts, and removes repeated ones.
 fn names(all: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
     let mut seen = BTreeSet::new();
@@ -157,7 +144,7 @@ impl<'g> Description<'g> {
         self.incident.findings(self.graph).filter_map(url).collect()
     }
 
-    /// The kind of the problem, and one sentence with one cause.
+    /// The kind of the problem, and one sentence. It says what fails, unless the cause is confirmed.
     fn summary(&self) -> (Kind, String) {
         let Self { subject, seen_at, lead, incident, .. } = *self;
         let seen = &lead.statement.predicate;
@@ -167,150 +154,88 @@ impl<'g> Description<'g> {
             return (own.statement.kind, self.own_summary(own));
         }
         let kind = if lead.statement.kind == Kind::Slow { Kind::Slow } else { Kind::Failing };
-        let (kind, predicate) = match (&incident.cause.reason, subject) {
-            (Reason::Change(change), _) if change.action == ChangeAction::Firewall => {
-                (Kind::NetworkFailed, format!("drops the traffic of its containers since {}", change.clause()))
-            }
-            (Reason::Change(change), _) => {
-                (kind, format!("is probably broken since {}: {seen_at} {seen}", change.clause()))
-            }
+        match (&incident.cause.reason, subject) {
+            (Reason::Change(change), _) if change.action == ChangeAction::Firewall => (
+                Kind::NetworkFailed,
+                format!("{subject} drops the traffic of its containers since {}", change.clause()),
+            ),
+            (Reason::Change(change), _) => (kind, format!("{subject} fails since {}", change.clause())),
             (_, Subject::PodNetwork { .. }) => {
-                (Kind::NetworkFailed, format!("probably drops packets: {seen_at} has ready pods, but {seen}"))
+                (Kind::NetworkFailed, format!("{subject} probably drops packets: {seen_at} has ready pods, but {seen}"))
             }
-            (_, Subject::Dns) => (Kind::DnsFailed, "is down: several names cannot be resolved".to_owned()),
+            (_, Subject::Dns) => (Kind::DnsFailed, "DNS is down: several names cannot be resolved".to_owned()),
             (_, Subject::Disk { .. }) => {
-                (Kind::DiskFull, "is probably full or read-only: several workloads cannot write".to_owned())
+                (Kind::DiskFull, format!("{subject} is probably full or read-only: several workloads cannot write"))
             }
+            (Reason::Comparison(_), Subject::Route { .. }) => {
+                (Kind::NetworkFailed, format!("{subject} probably fails: {seen_at} works for its other clients"))
+            }
+            (Reason::Comparison(_), _) => match &lead.detail {
+                Detail::Connections(edge, seen) if edge.client.name == subject.name() => {
+                    (Kind::FailingClient, format!("{subject} {seen}, while other clients succeed"))
+                }
+                _ => (Kind::FailingClient, format!("{seen_at} {seen}, but only for {subject}")),
+            },
             (Reason::Shared, _) if lead.statement.kind.is(Tag::LostPackets) => (
                 Kind::NetworkFailed,
-                "probably drops packets, as a firewall would: several servers are unreachable".to_owned(),
+                format!("{subject} probably drops packets, as a firewall would: several servers are unreachable"),
             ),
-            (Reason::Shared, _) => {
-                (kind, "is probably the cause: several of its workloads began to fail at once".to_owned())
+            (Reason::Shared, _) if self.graph.facts.is_name_of_host(subject.name()) => {
+                (kind, format!("Several workloads on {subject} began to fail at once"))
             }
-            (Reason::Comparison(_), _)
-                if let Detail::Connections(edge, seen) = &lead.detail
-                    && edge.client.name == subject.name() =>
-            {
-                (
-                    Kind::FailingClient,
-                    format!("{seen}, while other clients succeed, so the cause is probably on its side"),
-                )
-            }
-            (Reason::Comparison(_), _) => {
-                let kind =
-                    if matches!(subject, Subject::Route { .. }) { Kind::NetworkFailed } else { Kind::FailingClient };
-                (kind, format!("is probably the cause: {seen_at} {seen} only for it, while other clients succeed"))
-            }
-            _ if lead.makes_wait() => (kind, format!("probably does not respond in time: its client {seen_at} {seen}")),
-            _ => (kind, format!("is probably why {seen_at} {seen}")),
-        };
-        (kind, format!("{subject} {predicate}"))
+            (Reason::Shared, _) => (kind, format!("Several clients of {subject} began to fail at once")),
+            _ => (kind, format!("{seen_at} {seen}, and {subject} logs a new error")),
+        }
     }
 
     /// The summary of a cause that has a finding of its own.
     fn own_summary(&self, own: &Finding) -> String {
-        let Incident { cause, suspects, also_failing, .. } = self.incident;
-        let predicate = &own.statement.predicate;
-        let comma = if predicate.contains([':', ',']) { "," } else { "" };
-        let end = match cause.reason {
-            Reason::Change(change) => format!("{comma} since {}", change.clause()),
+        let Incident { cause, also_failing, .. } = self.incident;
+        let comma = if own.statement.predicate.contains([':', ',']) { "," } else { "" };
+        // Only the last words and the health check are certain to be about this failure.
+        let final_error = self.node.logged_error(self.since).filter(|note| note.kind < MessageKind::Error);
+        let words = final_error.and_then(|note| note.class.words()).filter(|_| own.statement.kind.is(Tag::Vague));
+        let end = match (&cause.reason, words) {
+            (Reason::Change(change), _) => format!("{comma} since {}", change.clause()),
             _ if !also_failing.is_empty() => format!(", together with {}", listed(also_failing)),
-            _ if let Some(client) = self.graph.new_client_of(self.subject) => {
-                format!("{comma} since its client {client} started")
-            }
-            _ if let Some(load) = self.recent_change().filter(|it| it.action == ChangeAction::Load) => {
-                format!("{comma} since {}", load.clause())
-            }
-            Reason::DeepestImpact if !suspects.is_empty() && self.node.log(self.since).is_none() => {
-                ", and is probably the cause itself".to_owned()
-            }
+            (_, Some(words)) => format!(": {words}"),
             _ => String::new(),
         };
         own.statement.about(&own.endpoint.name) + &end
     }
 
-    /// The logs of the subject and of the suspects that have something to say.
-    fn logs(&self) -> Vec<(&'g Subject, &'g KnownLog)> {
-        let all = [self.subject].into_iter().chain(self.incident.suspects.iter().skip(1));
-        all.filter_map(|name| Some((name, self.graph.node(name).log(self.since)?))).collect()
+    /// The clients that show that a server is well.
+    fn witnesses(&self) -> Option<String> {
+        let Reason::Comparison(witnesses) = &self.incident.cause.reason else { return None };
+        (!witnesses.is_empty()).then(|| format!("{} still serves {}", self.seen_at, listed(witnesses)))
     }
 
-    /// The observations about the cause, its changes, and one sentence for each effect.
-    fn evidence(&self, logs: &[(&Subject, &KnownLog)]) -> Vec<String> {
-        let also_failing = self.incident.also_failing.iter().flat_map(|other| &self.graph.node(other).findings);
-        let of_lead = self.graph.node(self.seen_at).findings.iter().filter(|_| self.seen_at != self.subject);
-        let findings: Vec<&Finding> = self.own_findings().iter().chain(also_failing).chain(of_lead).collect();
-        // Pending findings are only needed while there are no others.
-        let lasting = findings.iter().filter(|finding| finding.severity.is_some());
-        let with_lasting: BTreeSet<&Subject> = lasting.map(|finding| &finding.subject).collect();
-        // Replicas and clients count in different periods. Only the first figure stays, because the summary has it.
-        let mut with_figure = BTreeSet::new();
-        let needed = findings.iter().filter(|finding| {
-            let is_pending = finding.severity.is_none() && !finding.is_fault();
-            !(is_pending && with_lasting.contains(&finding.subject))
-                && (finding.requests().is_none() || with_figure.insert((&finding.subject, finding.statement.kind)))
-        });
-        let mut evidence: Vec<String> = needed.flat_map(|finding| finding.evidence.clone()).collect();
-        evidence.extend(logs.iter().map(|(name, log)| log_evidence(name, &log.note)));
-        evidence.extend(self.change());
-        evidence.extend(self.reasoning());
-        let effects = self
-            .incident
-            .members
-            .iter()
-            .filter(|name| ![self.subject, self.seen_at].contains(name) && !self.is_fellow(name));
-        let effects = effects.filter_map(|name| self.effect(name));
-        evidence.extend(
-            effects.map(|effect| format!("{} {}, probably as a result", effect.subject, effect.statement.predicate)),
-        );
-        evidence
-    }
-
-    /// The change that is to blame. A fault such as a lack of memory can also follow from one after some minutes, and overload from a client.
-    fn recent_change(&self) -> Option<&'g Change> {
-        let kind = self.lead.statement.kind;
-        let may_be_overload = self.lead.makes_wait()
-            || kind.is(Tag::Harmful)
-            || self.lead.error_class() == Some(Kind::TooManyConnections);
-        let explains = |change: &&Change| match change.action {
-            ChangeAction::Load => may_be_overload && is_just_before(change.at, self.since),
-            _ => {
-                self.incident.cause.reason == Reason::Fault
-                    && is_within(change.at, self.lead.since, [EFFECT_LATER_MS, BEFORE_CHANGE_MS])
-            }
+    /// The subject, and the workloads that can also be the cause. Empty if scope is sure: the subject has a fault that nothing else can
+    /// cause, or neither the ranking nor the comparison has a rival.
+    fn suspects(&self, comparison: &Comparison<'g>) -> Vec<&'g Subject> {
+        let Self { graph, subject, incident, .. } = *self;
+        let is_certain = match incident.cause.reason {
+            Reason::Fault => self.lead.statement.weight <= Weight::Cause,
+            _ => self.lead.statement.weight == Weight::Harmless,
         };
-        if let Reason::Change(change) = self.incident.cause.reason {
-            Some(change)
-        } else {
-            self.node.changes.iter().rfind(explains)
-        }
-    }
-
-    fn change(&self) -> Option<String> {
-        let change = self.recent_change()?;
-        let when = match change.at.seconds_until(self.lead.since) / 60 {
-            0 => "shortly".to_owned(),
-            minutes => format!("{minutes} min"),
+        // The errors and the states of its clients are effects.
+        let clients = BTreeSet::from_iter(graph.clients_of(self.seen_at, |_| true).into_iter().map(|it| it.name));
+        let is_suspicious = |line: &&Line<'g>| match line.difference.kind {
+            DifferenceKind::Change | DifferenceKind::Usage => true,
+            _ => !clients.contains(line.subject),
         };
-        Some(format!("{when} before, {}", change.sentence(self.subject.name())))
-    }
+        let mut lines = Vec::from_iter(comparison.lines.iter().filter(is_suspicious));
+        lines.retain(|line| !is_certain && line.weight >= SUSPECT_WEIGHT_MIN && !self.is_fellow(line.subject));
+        lines.sort_by(|one, other| other.weight.total_cmp(&one.weight));
 
-    fn reasoning(&self) -> Option<String> {
-        let Self { subject, seen_at, .. } = *self;
-        Some(match &self.incident.cause.reason {
-            Reason::Comparison(witnesses) if witnesses.is_empty() => {
-                format!("{seen_at} still serves its clients outside the cluster")
-            }
-            Reason::Comparison(witnesses) => format!("{seen_at} still serves {}", listed(witnesses)),
-            Reason::OpaqueEdge(clue) if subject != seen_at => {
-                format!("scope cannot see the errors of {subject}, but it {clue}")
-            }
-            Reason::DeepestImpact if let [_, others @ ..] = &self.incident.suspects[..] => {
-                format!("scope cannot rule out {}", listed(others))
-            }
-            _ => return None,
-        })
+        let mut seen = BTreeSet::new();
+        let all = [subject].into_iter().chain(&incident.suspects).chain(lines.iter().map(|line| line.subject));
+        let suspects = Vec::from_iter(all.filter(|suspect| seen.insert(*suspect)).take(SUSPECTS_MAX));
+        // A server whose errors scope cannot see is no suspect for that, but it leaves a doubt.
+        let has_blind_spot = incident.cause.reason == Reason::DeepestImpact
+            && self.lead.requests().is_some()
+            && self.node.servers.values().any(|edge| edge.is_opaque);
+        if suspects.len() == 1 && incident.suspects.is_empty() && !has_blind_spot { Vec::new() } else { suspects }
     }
 
     /// The best finding about a member. The metrics of pending requests are from their first seconds, so they do not count.
@@ -383,11 +308,6 @@ impl<'g> Description<'g> {
             container: replica.and_then(|replica| replica.container.clone()),
         };
         PathStep { endpoint, impact: effect.map(|effect| cut(effect.statement.predicate.clone())).unwrap_or_default() }
-    }
-
-    fn changes_of(&self, name: &Subject) -> Vec<ProblemChange> {
-        let changes = self.graph.node(name).changes.iter();
-        changes.map(|change| ProblemChange { at: change.at, text: cut(change.sentence(name.name())) }).collect()
     }
 
     /// The shortest way from a node to each client that is affected.

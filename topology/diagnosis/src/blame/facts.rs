@@ -7,7 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use topology::cluster::HostEntry;
 use topology::describe::summary::container_label;
 use topology::model::fact::{
-    Change, ChangeAction, Container, SiteState, Symptom, SymptomEndpoint, SymptomKind, WorkloadReport,
+    Change, ChangeAction, Container, LogNote, SiteState, Symptom, SymptomEndpoint, SymptomKind, WorkloadReport,
 };
 use topology::model::graph::HostGraph;
 use topology::model::workload::{is_sandbox, labels};
@@ -160,7 +160,7 @@ impl<'a> Facts<'a> {
 
     /// An endpoint of the host that reports it, whatever the fact says.
     pub(super) fn own(&self, host: &HostEntry, endpoint: &SymptomEndpoint) -> SymptomEndpoint {
-        qualified(self.cluster, SymptomEndpoint { host: Some(host.graph.peer.clone()), ..endpoint.clone() })
+        own(self.cluster, host, endpoint)
     }
 
     /// A server that a host uses. A host of a hosted service knows no other hosts, so it takes their servers for servers outside.
@@ -193,6 +193,13 @@ impl<'a> Facts<'a> {
             .any(|it| counts(it.action) && is_just_before(host.clock.ours(it.at), impact))
     }
 
+    /// Whether a workload keeps logging a new error on the host of an endpoint.
+    pub(super) fn has_lasting_error(&self, of: &SymptomEndpoint) -> bool {
+        let Some(host) = self.host_of(of) else { return false };
+        let own = reports(host).filter(|report| self.own(host, &report.subject).name == of.name);
+        own.flat_map(|report| &report.logs).any(LogNote::is_lasting_error)
+    }
+
     fn hosts_at(&self, address: IpAddr) -> &[&'a HostGraph] {
         let all = self.addresses.get_or_init(|| {
             let mut all = HashMap::<IpAddr, Vec<&HostGraph>>::new();
@@ -208,25 +215,24 @@ impl<'a> Facts<'a> {
 
     fn normalised(&self, host: &HostEntry, symptom: &Symptom) -> Symptom {
         let mut symptom = symptom.clone();
-        let address_of = |server: &SymptomEndpoint, port: Option<u16>| {
+        let address_of = |server: &SymptomEndpoint, port: u16| {
             let own = reports(host).filter(|report| report.subject.name == symptom.subject.name);
             let mut known =
                 own.flat_map(|report| &report.servers).filter(|dependency| dependency.server.name == server.name);
-            let dependency = known.find(|dependency| port.is_none_or(|port| port == dependency.port))?;
+            let dependency = known.find(|dependency| port == dependency.port)?;
             Some(SocketAddr::new(dependency.address?, dependency.port))
         };
         match &mut symptom.kind {
             SymptomKind::Failing(edge) => edge.server = self.server(host, &edge.server, edge.destination.parse().ok()),
             SymptomKind::TrafficAnomaly { server, port, .. } => {
-                *server = self.server(host, server, address_of(server, Some(*port)));
+                *server = self.server(host, server, address_of(server, *port));
             }
             SymptomKind::Degraded(degradation) => {
                 let port = degradation.port;
                 degradation.client =
                     self.own(host, &SymptomEndpoint::outside(std::mem::take(&mut degradation.client))).name;
-                for (server, port) in [(&mut degradation.server, Some(port)), (&mut degradation.mirrors, None)] {
-                    *server = server.as_ref().map(|server| self.server(host, server, address_of(server, port)));
-                }
+                let server = degradation.server.as_ref();
+                degradation.server = server.map(|server| self.server(host, server, address_of(server, port)));
             }
             _ => {}
         }
@@ -272,6 +278,11 @@ impl<'a> Replica<'a> {
             None => format!("{host}/{}", container_label(self.container)),
         }
     }
+}
+
+/// See [`Facts::own`].
+pub(super) fn own(cluster: &Cluster, host: &HostEntry, endpoint: &SymptomEndpoint) -> SymptomEndpoint {
+    qualified(cluster, SymptomEndpoint { host: Some(host.graph.peer.clone()), ..endpoint.clone() })
 }
 
 /// The reports of a host about its workloads.

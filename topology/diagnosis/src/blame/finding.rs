@@ -48,6 +48,8 @@ pub(super) enum Detail {
     RefusedOutside,
     /// The hosts at both ends of a path that loses packets.
     Path(Box<[SymptomEndpoint; 2]>),
+    /// The other end of anomalous traffic.
+    OtherEnd(Subject),
     /// The URL of a site that is down.
     Site(String),
     /// The workloads whose checks fail through this proxy.

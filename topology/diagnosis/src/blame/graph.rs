@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::net::SocketAddr;
 
 use topology::cluster::HostEntry;
-use topology::model::fact::{Change, Degradation, Dependency, LogNote, SymptomEndpoint, Traffic, Visibility};
+use topology::model::fact::{
+    Change, ChangeAction, Dependency, LogNote, MessageKind, Shift, ShiftKind, SymptomEndpoint, Traffic, Visibility,
+};
 use topology::model::image_name::image_name;
 use topology::model::kind::{Kind, Tag, Weight};
 use topology::{HostId, Timestamp};
@@ -14,7 +16,6 @@ use super::finding::{Detail, Finding};
 use super::services;
 use super::subject::Subject;
 use crate::closeness::{BEFORE_CHANGE_MS, EFFECT_LATER_MS, TOGETHER_MS, is_within};
-use crate::endpoint;
 
 /// Maximum number of findings of one node. The best ones are kept.
 const FINDINGS_MAX: usize = 256;
@@ -29,7 +30,12 @@ pub(super) struct Node {
     pub(super) findings: Vec<Finding>,
     /// The oldest is first.
     pub(super) changes: Vec<Change>,
+    pub(super) shifts: Vec<Shift>,
     pub(super) logs: Vec<KnownLog>,
+    /// The hosts of its replicas.
+    pub(super) hosts: BTreeSet<Subject>,
+    /// For a host: its workloads that have started or use more of a resource, each with the time.
+    pub(super) shifted_guests: Vec<(Subject, Timestamp)>,
     /// One of its replicas. `None` if it is known only as the client in a symptom.
     pub(super) endpoint: Option<SymptomEndpoint>,
     pub(super) servers: BTreeMap<Subject, Edge>,
@@ -38,12 +44,10 @@ pub(super) struct Node {
     pub(super) ports_serving_outside: BTreeSet<u16>,
 }
 
-/// A log of a workload that can explain a problem.
+/// An unusual message in the log of a workload.
 #[derive(Debug)]
 pub(super) struct KnownLog {
     pub(super) host: HostId,
-    /// The beginning of that problem, by the clock of this peer.
-    pub(super) since: Timestamp,
     pub(super) note: LogNote,
 }
 
@@ -52,15 +56,13 @@ pub(super) struct KnownLog {
 pub(super) struct Edge {
     /// Whether a finding about the server names this client.
     pub(super) is_affected: bool,
-    /// Whether one names the host of this client. A server often cannot tell the clients on another host apart.
-    pub(super) is_host_affected: bool,
     /// Whether scope cannot see the errors on some port, and whether not even the time of the responses.
     pub(super) is_opaque: bool,
     pub(super) hides_latency: bool,
     /// Whether the server is the host of the client, or a path that its packets take.
     pub(super) is_placement: bool,
     /// When steady traffic has last ended.
-    ended_at: Option<Timestamp>,
+    pub(super) ended_at: Option<Timestamp>,
     /// The ports of the server.
     pub(super) ports: BTreeSet<u16>,
     /// The dependencies whose traffic is steady now.
@@ -97,28 +99,40 @@ pub(super) struct Graph<'a> {
     pub(super) runtimes: Vec<Finding>,
     /// The names of the paths that lose packets, by the hosts at their ends.
     lossy_paths: HashMap<[Option<HostId>; 2], Subject>,
+    /// The number of workloads that have each edit of a file, by its time and its text.
+    edits: HashMap<(Timestamp, String), usize>,
 }
 
 impl<'a> Graph<'a> {
+    /// Large clusters always have some harmless findings. These need no workloads in the graph.
     pub(super) fn of(facts: &'a Facts<'a>, findings: Vec<Finding>) -> Self {
-        let runtimes = findings.iter().filter(|finding| finding.statement.kind == Kind::RuntimeDown).cloned().collect();
-        let mut graph =
-            Self { facts, nodes: HashMap::new(), empty: Node::default(), runtimes, lossy_paths: HashMap::new() };
-        // Large clusters always have some harmless findings, which need no graph.
         let has_impact =
             findings.iter().any(|finding| finding.severity.is_some() && finding.statement.weight < Weight::Harmless);
+        Self::new(facts, findings, has_impact)
+    }
+
+    pub(super) fn new(facts: &'a Facts<'a>, findings: Vec<Finding>, has_workloads: bool) -> Self {
+        let mut graph = Self {
+            facts,
+            nodes: HashMap::new(),
+            empty: Node::default(),
+            runtimes: findings.iter().filter(|it| it.statement.kind == Kind::RuntimeDown).cloned().collect(),
+            lossy_paths: HashMap::new(),
+            edits: HashMap::new(),
+        };
         let paths = findings.iter().filter_map(|finding| {
             let Detail::Path(ends) = &finding.detail else { return None };
             Some((ends.each_ref().map(|end| end.host.clone()), finding.subject.clone()))
         });
         graph.lossy_paths = paths.collect();
         findings.into_iter().for_each(|finding| graph.add_finding(finding));
-        if has_impact {
+        if has_workloads {
             facts.cluster.hosts().for_each(|(_, host)| graph.add_workloads_of(host));
             graph.add_absent_servers();
             graph.add_placements();
         }
         graph.nodes.values_mut().for_each(Node::sort);
+        graph.count_edits();
         graph
     }
 
@@ -127,42 +141,15 @@ impl<'a> Graph<'a> {
         self.nodes.get(name).unwrap_or(&self.empty)
     }
 
-    /// Whether a client has an open connection to a server, or had one until a few seconds ago.
-    pub(super) fn is_connected(&self, client: &Subject, server: &Subject) -> bool {
-        let facts = self.facts;
-        let mut hosts: BTreeSet<_> =
-            self.node(client).findings.iter().filter_map(|finding| finding.endpoint.host.as_ref()).collect();
-        hosts.extend(self.node(client).endpoint.iter().filter_map(|endpoint| endpoint.host.as_ref()));
-        hosts.into_iter().filter_map(|host| facts.cluster.host(host)).any(|host| {
-            let open = host.flows_with_edges().filter(|(flow, _)| flow.open);
-            let mut uses =
-                open.filter_map(|(flow, edge)| endpoint::dependency(facts.cluster, &host.graph, flow, edge?));
-            uses.any(|(own, dependency)| {
-                facts.own(host, &own).name == client.name()
-                    && facts.server(host, &dependency.server, None).name == server.name()
-            })
-        })
+    /// The number of workloads that have a change. Several have the edit of a file that they all mount, and any of them can read it.
+    pub(super) fn sharers_of(&self, change: &Change) -> usize {
+        let edits = self.edits.get(&(change.at, change.parts())).filter(|_| change.action == ChangeAction::Edited);
+        edits.copied().unwrap_or(1)
     }
 
-    /// The client that has started just before a server began to hang or to run out of connections, and still runs.
-    pub(super) fn new_client_of(&self, server: &Subject) -> Option<&Subject> {
-        let node = self.node(server);
-        let impact = node
-            .best()
-            .filter(|it| it.makes_wait() || matches!(it.error_class(), Some(Kind::Lock | Kind::TooManyConnections)))?;
-        node.clients.iter().find(|client| {
-            let running = self.facts.replicas(client.name()).iter().filter(|replica| replica.runs());
-            running
-                .filter_map(|replica| replica.started_at())
-                .min()
-                .is_some_and(|at| is_within(at, impact.since, [TOGETHER_MS, 0]))
-        })
-    }
-
-    /// Whether another workload has the same edit, because both mount one directory. Any of them can be the one that reads the file.
-    pub(super) fn is_shared_edit(&self, subject: &Subject, edit: &Change) -> bool {
-        let mut changes = self.nodes.iter().filter(|(other, _)| *other != subject).flat_map(|(_, node)| &node.changes);
-        changes.any(|other| (other.action, other.at) == (edit.action, edit.at))
+    /// All subjects, in their order.
+    pub(super) fn subjects(&self) -> BTreeSet<&Subject> {
+        self.nodes.keys().collect()
     }
 
     /// The subjects with findings.
@@ -214,6 +201,21 @@ impl<'a> Graph<'a> {
         reached
     }
 
+    /// A restart repeats the last edit of its workload. That of a shared file need not concern this workload.
+    fn count_edits(&mut self) {
+        let is_edit = |change: &&Change| change.action == ChangeAction::Edited;
+        for edit in self.nodes.values().flat_map(|node| &node.changes).filter(is_edit) {
+            *self.edits.entry((edit.at, edit.parts())).or_default() += 1;
+        }
+        for node in self.nodes.values_mut() {
+            let shared = node.changes.iter().filter(is_edit).filter(|edit| self.edits[&(edit.at, edit.parts())] > 1);
+            let shared = Vec::from_iter(shared.map(|edit| edit.detail.clone()));
+            for restart in node.changes.iter_mut().filter(|change| change.action == ChangeAction::Restarted) {
+                restart.detail = restart.detail.take().filter(|detail| !shared.contains(&Some(detail.clone())));
+            }
+        }
+    }
+
     fn add_node(&mut self, endpoint: &SymptomEndpoint) -> &mut Node {
         self.add_replica(Subject::of(endpoint), endpoint)
     }
@@ -235,30 +237,44 @@ impl<'a> Graph<'a> {
         if let Some(client) = finding.client.as_ref().filter(|client| **client != finding.subject) {
             self.add_edge(client, &finding.subject).is_affected = true;
         }
-        if let Some(server) = finding.requests().and_then(|requests| requests.mirrors.as_ref()) {
-            self.add_node(server);
-        }
         if let Detail::Proxy(workloads) = &finding.detail {
             workloads.iter().for_each(|workload| self.add_edge(workload, &finding.subject).is_placement = true);
         }
-        self.add_replica(finding.subject.clone(), &finding.endpoint).findings.push(finding);
+        let host = self.facts.host_of(&finding.endpoint).map(|host| Subject::Endpoint(host.graph.name().to_owned()));
+        let node = self.add_replica(finding.subject.clone(), &finding.endpoint);
+        node.hosts.extend(host);
+        node.findings.push(finding);
     }
 
     fn add_workloads_of(&mut self, host: &HostEntry) {
+        let host_name = Subject::Endpoint(host.graph.name().to_owned());
+        let mut shifted_guests = Vec::new();
         for report in reports(host) {
             let subject = self.facts.own(host, &report.subject);
             let node = self.add_node(&subject);
+            node.hosts.insert(host_name.clone());
             node.ports_serving_outside.extend(&report.ports_serving_outside);
             node.logs.extend(report.logs.iter().map(|note| KnownLog {
                 host: host.graph.peer.clone(),
-                since: host.clock.ours(note.since),
-                note: note.clone(),
+                note: LogNote {
+                    since: host.clock.ours(note.since),
+                    goes_on: note.goes_on && host.life.is_live(),
+                    ..note.clone()
+                },
             }));
+            for shift in &report.shifts {
+                let at = host.clock.ours(shift.at);
+                node.shifts.push(Shift { at, ..shift.clone() });
+                if matches!(shift.kind, ShiftKind::Started(_) | ShiftKind::Usage { .. }) {
+                    shifted_guests.push((Subject::of(&subject), at));
+                }
+            }
             node.changes.extend(
                 report.changes.iter().map(|change| Change { at: host.clock.ours(change.at), ..change.clone() }),
             );
             report.servers.iter().for_each(|dependency| self.add_dependency(host, &subject, dependency));
         }
+        self.nodes.entry(host_name).or_default().shifted_guests.extend(shifted_guests);
     }
 
     fn add_dependency(&mut self, host: &HostEntry, client: &SymptomEndpoint, dependency: &Dependency) {
@@ -268,9 +284,7 @@ impl<'a> Graph<'a> {
             return;
         }
         self.add_node(client);
-        let names_host =
-            |requests: &Degradation| requests.client == host.graph.name() && requests.port == dependency.port;
-        let is_host_affected = self.add_node(&server).findings.iter().filter_map(Finding::requests).any(names_host);
+        self.add_node(&server);
         // Lost packets slow down the client, and make the server look slow.
         let ends = [client.host.clone(), server.host.clone()];
         let reversed = [server.host.clone(), client.host.clone()];
@@ -278,7 +292,6 @@ impl<'a> Graph<'a> {
             [client, &server].into_iter().for_each(|end| self.add_edge(&Subject::of(end), &path).is_placement = true);
         }
         let edge = self.add_edge(&Subject::of(client), &Subject::of(&server));
-        edge.is_host_affected |= is_host_affected;
         edge.is_opaque |= dependency.visibility != Visibility::Errors;
         edge.hides_latency |= dependency.visibility == Visibility::Connections;
         edge.ports.insert(dependency.port);
@@ -348,18 +361,17 @@ impl Node {
 
     /// When its impact began. An old warning does not make an outage older.
     pub(super) fn since(&self) -> Option<Timestamp> {
-        // Shifted traffic has the time of its change, so other findings know better.
         let critical = self.findings.iter().filter(|finding| finding.is_critical());
-        critical
-            .min_by_key(|it| (it.statement.kind == Kind::TrafficAnomaly, it.since))
-            .or(self.best())
-            .map(|first| first.since)
+        critical.min_by_key(|finding| finding.since).or(self.best()).map(|first| first.since)
     }
 
-    /// The log that says the most about an impact that began at a time.
-    pub(super) fn log(&self, impact: Timestamp) -> Option<&KnownLog> {
-        let logs = self.logs.iter().filter(|log| is_within(log.since, impact, [EFFECT_LATER_MS; 2]));
-        logs.min_by_key(|log| (!log.note.is_before_crash, log.note.class == Kind::Other, &log.note.container))
+    /// The repeated or final error that says the most about an impact that began at a time.
+    pub(super) fn logged_error(&self, impact: Timestamp) -> Option<&LogNote> {
+        let errors = self.logs.iter().map(|log| &log.note).filter(|note| match note.kind {
+            MessageKind::LastWords | MessageKind::HealthCheck => note.since.0.saturating_add(TOGETHER_MS) >= impact.0,
+            kind => kind == MessageKind::Error && note.count > 1 && is_within(note.since, impact, [TOGETHER_MS; 2]),
+        });
+        errors.min_by_key(|note| note.kind)
     }
 
     pub(super) fn is_halted(&self) -> bool {

@@ -1,30 +1,31 @@
 //! Groups the subjects that have the same cause into one incident.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use topology::model::fact::ChangeAction;
 use topology::model::kind::{Kind, KindClass, Tag, Weight};
 
 use super::case::{Candidate, Case, Reason};
 use super::facts::Replica;
-use super::finding::Finding;
+use super::finding::{Detail, Finding};
 use super::graph::Graph;
 use super::ranking::rank;
 use super::subject::Subject;
-use crate::closeness::{TOGETHER_MS, is_within};
+use crate::closeness::{TOGETHER_MS, is_just_before, is_within};
 use crate::problem::{Basis, PROBLEMS_MAX, Severity};
 
 /// scope is sure of a cause whose points are this many times those of the next candidate.
 const SURE_LEAD: f64 = 3.0;
 
 /// Maximum number of suspects.
-const SUSPECTS_MAX: usize = 3;
+pub(super) const SUSPECTS_MAX: usize = 3;
 
 /// One cause, and all subjects whose findings it explains.
 pub(super) struct Incident<'g> {
     pub(super) cause: Candidate<'g>,
     /// The subject whose findings have led to the cause. This can be the same one.
     pub(super) seen_at: &'g Subject,
-    /// The cause and the next candidates. Empty if scope is sure.
+    /// The cause and the next candidates of the ranking. Empty if it has no doubt.
     pub(super) suspects: Vec<Subject>,
     /// The other members of its cluster that have the same fault.
     pub(super) also_failing: Vec<Subject>,
@@ -107,15 +108,16 @@ impl<'g> Incident<'g> {
         }
         let mut ranking = rankings[seen_at].iter().filter(|candidate| candidate.reason != Reason::Impact);
         let cause = ranking.next().cloned().unwrap_or_else(|| Reason::Fault.blames(seen_at, 0.0));
-        let rivals = Vec::from_iter(ranking.filter(|rival| rival.reason != Reason::Shared).take(SUSPECTS_MAX - 1));
+        // Everything has a host and servers. But a network is a suspect if it alone lies between a server and the clients that time out.
+        let is_rival = |it: &&Candidate<'_>| it.reason != Reason::Shared || matches!(it.subject, Subject::Route { .. });
+        let rivals = Vec::from_iter(ranking.filter(is_rival).take(SUSPECTS_MAX - 1));
         let is_close = rivals.first().is_some_and(|next| SURE_LEAD * next.points > cause.points);
         let is_inferred = cause.subject != *seen_at && !graph.facts.is_name_of_host(cause.subject.name());
-        let mut suspects = Vec::from_iter(
-            [&cause].into_iter().chain(rivals).filter(|_| is_close || is_inferred).map(|it| it.subject.clone()),
-        );
+        let candidates = [&cause].into_iter().chain(rivals).filter(|_| is_close || is_inferred);
+        let mut suspects = Vec::from_iter(candidates.map(|candidate| candidate.subject.clone()));
         // Either end of anomalous traffic can be wrong.
-        if let Some(anomaly) = graph.node(seen_at).best().filter(|best| best.statement.kind == Kind::TrafficAnomaly) {
-            let ends = [seen_at].into_iter().chain(&anomaly.client).filter(|end| **end != cause.subject);
+        if let Some(Detail::OtherEnd(other)) = graph.node(seen_at).best().map(|best| &best.detail) {
+            let ends = [seen_at, other].into_iter().filter(|end| **end != cause.subject);
             suspects = [&cause.subject].into_iter().chain(ends).cloned().collect();
         }
         Self { cause, seen_at, suspects, also_failing: Vec::new(), members: vec![start] }
@@ -128,7 +130,8 @@ impl<'g> Incident<'g> {
     /// Whether it has critical findings, and all of them come from a log or an alert.
     pub(super) fn rests_on_log_or_alert(&self, graph: &'g Graph<'g>) -> bool {
         let mut critical = self.findings(graph).filter(|finding| finding.is_critical()).peekable();
-        critical.peek().is_some() && critical.all(|it| matches!(it.statement.kind, Kind::FailingInLog | Kind::Alert))
+        critical.peek().is_some()
+            && critical.all(|it| matches!(it.statement.kind, Kind::FailingInLog | Kind::TrafficAnomaly | Kind::Alert))
     }
 
     /// Whether its early findings can be those of a backup, a restart or a rollout: one of its workloads, or a server of these, was
@@ -146,8 +149,13 @@ impl<'g> Incident<'g> {
         };
         let servers = self.members.iter().flat_map(|name| graph.node(name).servers.keys());
         let mut names = servers.chain([&self.cause.subject]).chain(self.members.iter().copied());
+        let is_changed = |name: &Subject| {
+            let mut changes = graph.node(name).changes.iter().filter(|change| change.action != ChangeAction::Load);
+            changes.any(|change| is_just_before(change.at, impact))
+        };
         // Nobody knows whether a server outside the cluster restarts on request. A pause leaves no trace but the waiting.
         self.cause.reason.basis() == Basis::Change
+            || names.clone().any(is_changed)
             || self.findings(graph).any(|finding| finding.endpoint.host.is_none() || finding.makes_wait())
             || self.findings(graph).any(|finding| finding.statement.kind.is(Tag::Requested))
             || names.any(|name| graph.facts.replicas(name.name()).iter().any(is_maintained))
@@ -173,9 +181,21 @@ impl<'g> Incident<'g> {
         let fails_for_outside_server = is_outside
             && lasting()
                 .any(|finding| finding.endpoint.host.is_some() && finding.makes_wait() && finding.has_failures());
-        let rejects_since_change = self.cause.reason.basis() == Basis::Change
-            && lasting().any(|finding| finding.statement.kind == Kind::Rejecting);
-        Some(if waits_for_halted_server || fails_for_outside_server || rejects_since_change {
+        // Long polls cause no errors in a log. Requests that only wait need an error that goes on.
+        let waits_with_errors = lasting().filter(|finding| finding.makes_wait()).any(|finding| {
+            let error = graph.node(&finding.subject).logged_error(finding.since);
+            let hangs = finding.requests().is_some_and(|requests| requests.waiting.is_some());
+            error.is_some_and(|error| finding.has_failures() || (hangs && error.is_lasting_error()))
+        });
+        // One client can have an expired token. Several, or a proxy and its server, show a fault.
+        let rejections = lasting().filter(|finding| finding.statement.kind == Kind::Rejecting);
+        let rejected = BTreeSet::from_iter(rejections.map(|finding| (&finding.subject, &finding.client)));
+        let rejects_wrongly = match self.cause.reason {
+            Reason::Change(_) => !rejected.is_empty(),
+            Reason::Comparison(_) => false,
+            _ => rejected.len() > 1,
+        };
+        Some(if waits_for_halted_server || fails_for_outside_server || waits_with_errors || rejects_wrongly {
             Severity::Critical
         } else {
             worst

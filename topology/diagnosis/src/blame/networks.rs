@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use topology::model::fact::{Container, ContainerExit, Failure, Listener, Protocol, SymptomEndpoint};
+use topology::model::fact::{ChangeAction, Container, ContainerExit, Failure, Listener, Protocol, SymptomEndpoint};
 use topology::model::kind::Kind;
 use topology::model::workload::{Orchestrator, Workload, WorkloadKind};
 
@@ -21,7 +21,11 @@ pub(super) fn shares_no_network(failed: &Failed<'_>) -> Option<Finding> {
         return None;
     }
     let server = failed.server();
-    let has_changed = |end| failed.facts.has_just_changed(end, failed.since);
+    let has_changed = |end| {
+        failed
+            .facts
+            .has_change(end, failed.since, |action| matches!(action, ChangeAction::Replaced | ChangeAction::Updated))
+    };
     let has_only_client_changed = has_changed(failed.client) && !has_changed(&server);
     let has_client_moved = addresses(&clients).next().is_none() || has_only_client_changed;
     let (subject, other) = if has_client_moved { (failed.client, &server) } else { (&server, failed.client) };

@@ -7,7 +7,7 @@ use topology::model::kind::{Kind, Weight};
 use super::facts::Facts;
 use super::finding::{Detail, Finding};
 use super::subject::Subject;
-use crate::closeness::{BEFORE_CHANGE_MS, EFFECT_LATER_MS, is_within};
+use crate::closeness::{EFFECT_LATER_MS, is_within};
 use crate::statement::Statement;
 
 /// `others` are the findings of all other symptoms.
@@ -33,7 +33,9 @@ pub(super) fn findings(facts: &Facts<'_>, others: &[Finding]) -> Vec<Finding> {
         {
             None
         }
-        SymptomKind::TrafficAnomaly { server, port, anomaly } => of_anomaly(facts, symptom, server, *port, *anomaly),
+        &SymptomKind::TrafficAnomaly { ref server, port, anomaly, is_error_of_server } => {
+            of_anomaly(facts, symptom, (server, port), anomaly, is_error_of_server)
+        }
         SymptomKind::PacketLoss { to, percent } => Some(of_loss(symptom, to, *percent)),
         // Pressure alone is no problem.
         SymptomKind::Starved(neighbour) if !slow_since(&symptom.subject).is_empty() => {
@@ -47,40 +49,43 @@ pub(super) fn findings(facts: &Facts<'_>, others: &[Finding]) -> Vec<Finding> {
         {
             Some(of_lock(symptom, *has_idle_transaction))
         }
-        SymptomKind::LoggedFailure { has_replaced_work } => Some(of_logged_failure(symptom, *has_replaced_work)),
+        SymptomKind::WorkCeased => Some(of_ceased_work(symptom)),
         _ => None,
     };
     facts.symptoms.iter().filter_map(|reported| of_symptom(&reported.symptom)).collect()
 }
 
-/// Deployments move traffic on purpose, so this needs new errors at one end. Other findings describe an end that does not run.
+/// The finding is about the end that logs the error. Other findings describe an end that does not run.
 fn of_anomaly(
     facts: &Facts<'_>,
     symptom: &Symptom,
-    server: &SymptomEndpoint,
-    port: u16,
+    (server, port): (&SymptomEndpoint, u16),
     anomaly: Anomaly,
+    is_error_of_server: bool,
 ) -> Option<Finding> {
-    let client = &symptom.subject.name;
-    let errors = facts.symptoms.iter().map(|reported| &reported.symptom).find(|errors| {
-        errors.kind == SymptomKind::NewErrors
-            && [client, &server.name].contains(&&errors.subject.name)
-            && is_within(errors.since, symptom.since, [BEFORE_CHANGE_MS; 2])
-    })?;
     let is_down =
         |end: &SymptomEndpoint| facts.is_down(end) && !facts.replicas(&end.name).iter().any(|replica| replica.runs());
     if is_down(server) || is_down(&symptom.subject) || facts.lost_with(server).is_some() {
         return None;
     }
-    let predicate = match anomaly {
-        Anomaly::Ended => format!("no longer gets traffic from {client}"),
-        Anomaly::Moved(new) => format!("gets the traffic of {client} on port {new} instead of {port}"),
-        Anomaly::Short => format!("keeps dropping the connection of {client}"),
+    let (client, name) = (&symptom.subject.name, &server.name);
+    let traffic = match (anomaly, is_error_of_server) {
+        (Anomaly::Ended, true) => format!("no longer gets traffic from {client}"),
+        (Anomaly::Ended, false) => format!("no longer calls {name}"),
+        (Anomaly::Moved(new), true) => format!("gets the traffic of {client} on port {new} instead of {port}"),
+        (Anomaly::Moved(new), false) => format!("calls {name} on port {new} instead of {port}"),
+        (Anomaly::Short, true) => format!("has only short connections from {client}"),
+        (Anomaly::Short, false) => format!("has only short connections to {name}"),
     };
-    let server = facts.replica_of(server).map_or_else(|| server.clone(), |replica| facts.endpoint_of(replica));
-    let mut finding = explanation(&server, Statement::new(Kind::TrafficAnomaly, predicate), &symptom.subject, symptom);
-    finding.evidence.push(format!("since then, {} keeps logging a new error", errors.subject.name));
-    Some(finding.critical_if(true))
+    let statement = Statement::new(Kind::TrafficAnomaly, format!("logs a new error, and {traffic}"));
+    let (subject, other) = if is_error_of_server { (server, &symptom.subject) } else { (&symptom.subject, server) };
+    let subject = facts.replica_of(subject).map_or_else(|| subject.clone(), |replica| facts.endpoint_of(replica));
+    Some(Finding {
+        client: is_error_of_server.then(|| Subject::of(other)),
+        detail: Detail::OtherEnd(Subject::of(other)),
+        quiet_since: symptom.quiet_since,
+        ..Finding::new(subject, statement, symptom.since).critical_if(true)
+    })
 }
 
 /// Backpressure can be intended, and a pool can hold a dead connection. So a stall only explains another impact.
@@ -122,11 +127,9 @@ fn of_lock(symptom: &Symptom, has_idle_transaction: bool) -> Finding {
     Finding { severity: None, ..Finding::of_replica(symptom.subject.clone(), None, statement, symptom.since) }
 }
 
-fn of_logged_failure(Symptom { subject, since, .. }: &Symptom, has_replaced_work: bool) -> Finding {
-    let predicate = if has_replaced_work { "probably fails its clients" } else { "probably fails some of its clients" };
-    let finding = Finding::new(subject.clone(), Statement::new(Kind::FailingInLog, predicate), *since);
-    let evidence = format!("scope cannot read the responses of {}, so it judges by its log", subject.name);
-    Finding { evidence: vec![evidence], ..finding.critical_if(has_replaced_work) }
+fn of_ceased_work(Symptom { subject, since, .. }: &Symptom) -> Finding {
+    let statement = Statement::new(Kind::FailingInLog, "logs a new error instead of its usual work");
+    Finding::new(subject.clone(), statement, *since).critical_if(true)
 }
 
 /// A finding that opens no problem.

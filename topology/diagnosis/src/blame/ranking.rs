@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use topology::Timestamp;
-use topology::model::fact::{Change, ChangeAction, Dependency, Failure, SymptomEndpoint, Visibility};
+use topology::model::fact::{Change, ChangeAction, Dependency, Failure, MessageKind, SymptomEndpoint, Visibility};
 use topology::model::kind::{Kind, KindClass, Tag, Weight};
 
 use super::case::{Candidate, Case, Reason};
@@ -12,14 +12,14 @@ use super::finding::{Detail, Finding};
 use super::graph::{Node, Reached};
 use super::subject::Subject;
 use super::{rules, services};
-use crate::closeness::{BEFORE_CHANGE_MS, EFFECT_LATER_MS, TOGETHER_MS, is_just_before, is_within};
+use crate::closeness::{AFTER_CHANGE_MS, BEFORE_CHANGE_MS, EFFECT_LATER_MS, TOGETHER_MS, is_just_before, is_within};
 use crate::problem::PROBLEMS_MAX;
 
 /// The points for a fault or an impact of a server, within a minute and within five.
 const IMPACT: f64 = 60.0;
 const EARLIER_IMPACT: f64 = 9.0;
 
-/// For a change of the subject. Those of others count less by the factor [`ONE_STEP`].
+/// For a confirmed change of the subject. That of another workload counts less by the factor [`ONE_STEP`].
 const CHANGE: f64 = 18.0;
 
 /// For the only client that fails.
@@ -38,13 +38,13 @@ const HOST: f64 = 0.6;
 const RULES: [for<'g> fn(&Case<'g>) -> Vec<Candidate<'g>>; 9] = [
     affected_servers,
     later_impact,
-    changes,
+    confirmed_change,
     only_failing_client,
-    opaque_servers,
-    new_errors_in_logs,
+    server_that_logs_errors,
+    shared_servers,
     shared_parts,
+    firewall_change,
     pod_network,
-    new_client,
 ];
 
 /// The candidates of each case, the best first.
@@ -55,7 +55,7 @@ pub(super) fn rank<'g>(cases: &[Case<'g>]) -> Vec<Vec<Candidate<'g>>> {
     // A fault of a host affects its workloads alike: either they respond with errors, or their clients wait.
     let claim = |case: &Case<'_>, candidate: &Candidate<'_>| {
         let responds_with_errors = case.best.requests().is_some() && !case.best.makes_wait();
-        let is_host = candidate.reason == Reason::Shared && matches!(candidate.subject, Subject::Endpoint(_));
+        let is_host = candidate.reason == Reason::Shared && case.graph.facts.is_name_of_host(candidate.subject.name());
         (candidate.subject.clone(), is_host && responds_with_errors)
     };
     let mut explained = BTreeMap::<_, Vec<Timestamp>>::new();
@@ -154,63 +154,60 @@ fn later_impact<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
     Vec::from_iter(later.map(|finding| Reason::Impact.blames(&finding.subject, CHANGE)))
 }
 
-/// The subject has changed just before its impact began, or a server behind opaque edges, or a client whose calls are affected.
-fn changes<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
-    // A client cannot close the port of a server, or crash it by any likely change.
-    let may_be_client = !case.best.is_fault() && case.best.edge().is_none_or(|edge| edge.failure != Failure::Refused);
-    let clients =
-        case.graph.clients_of(case.subject, |edge| (edge.is_affected || edge.is_host_affected) && may_be_client);
-    let mut seen = BTreeSet::new();
-    let others =
-        case.servers.iter().chain(&clients).filter(|other| seen.insert(other.name)).map(|other| (other.name, ONE_STEP));
-    // New pods that are ready lose no packets, unless a policy selects their new labels.
-    let is_cut_off =
-        case.best.statement.kind.is(Tag::LostPackets) && services::cut_off_node(case.graph.facts, case.best).is_some();
-    let with_change = |(subject, factor): (&Subject, f64)| {
-        let node = case.graph.node(subject);
-        let impact = node.since().filter(|since| is_within(*since, case.since, [TOGETHER_MS; 2]));
-        let is_its_own = |it: &Finding| {
-            if it.is_from_client() { it.client.as_ref() == Some(subject) } else { it.subject == *subject }
-        };
-        let findings = case.node.findings.iter().chain(node.findings.iter().filter(|_| impact.is_some()));
-        let has_never_worked = findings.filter(|it| it.is_from_start()).any(is_its_own);
-        let starts = || case.graph.facts.replicas(subject.name()).iter().filter_map(|replica| replica.started_at());
-        let is_newest_rollout =
-            |change| node.changes.iter().rfind(|it| it.begins_rollout() && it.at <= case.since) == Some(change);
-        let points = |change: &'g Change| match change.action {
-            ChangeAction::Load | ChangeAction::Booted | ChangeAction::Firewall => None,
-            ChangeAction::Edited if case.graph.is_shared_edit(subject, change) => {
-                is_just_before(change.at, case.since).then_some(OWN_EVIDENCE)
-            }
-            ChangeAction::Replaced
-                if is_cut_off
-                    && subject == case.subject
-                    && !change.object.as_ref().is_some_and(|it| it.has_field("labels")) =>
-            {
-                None
-            }
-            _ if impact.iter().chain([&case.since]).any(|impact| is_just_before(change.at, *impact)) => Some(CHANGE),
-            _ if !is_within(change.at, case.since, [EFFECT_LATER_MS, 0]) => None,
-            // A slow start, a time without visitors, or a later reload can lie between the change and the impact.
-            _ if has_never_worked => Some(CHANGE),
-            _ if is_newest_rollout(change) && starts().any(|at| is_just_before(at, case.since)) => Some(CHANGE),
-            action => (action == ChangeAction::Edited).then_some(2.0 * OWN_EVIDENCE),
-        };
-        // The later steps of a rollout do not say what is new.
-        let scored = node.changes.iter().filter_map(|change| Some((change, points(change)?)));
-        let (change, points) = scored.max_by_key(|(change, points)| {
-            (
-                *points as u32,
-                change.is_specific(),
-                matches!(change.action, ChangeAction::Replaced | ChangeAction::Updated),
-            )
-        })?;
-        Some(Reason::Change(change).blames(subject, factor * points))
+/// A workload that fails itself has changed just before. That is the subject, unless a server behind it logs errors or only one of its
+/// clients fails. All other changes are left to the comparison.
+fn confirmed_change<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
+    let (servers, clients) = (server_that_logs_errors(case), only_failing_client(case));
+    // A server can log some errors while it starts.
+    let keeps_logging = |server: &&Candidate<'_>| {
+        let error = case.graph.node(&server.subject).logged_error(case.since);
+        error.is_some_and(|error| error.goes_on || error.kind != MessageKind::Error)
     };
-    [(case.subject, 1.0)].into_iter().chain(others).filter_map(with_change).collect()
+    let others = servers.iter().filter(keeps_logging).chain(&clients);
+    let mut failing = Vec::from_iter(others.map(|other| (other.subject.clone(), ONE_STEP * CHANGE)));
+    if servers.is_empty() && clients.is_empty() {
+        failing.push((case.subject.clone(), CHANGE));
+    }
+    let with_change = |(subject, points)| Some(Reason::Change(fresh_change(case, &subject)?).blames(&subject, points));
+    failing.into_iter().filter_map(with_change).collect()
 }
 
-/// Other clients succeed at the same server. So the cause is the only client that fails, or the network from the only host that does.
+/// The newest change of a workload, unless others share it, or the workload has worked for a while after it.
+fn fresh_change<'g>(case: &Case<'g>, subject: &Subject) -> Option<&'g Change> {
+    let node = case.graph.node(subject);
+    let is_earlier = |change: &&Change| {
+        !matches!(change.action, ChangeAction::Load | ChangeAction::Booted | ChangeAction::Firewall)
+            && change.at.0 <= case.since.0.saturating_add(BEFORE_CHANGE_MS)
+    };
+    let is_own = |change: &&Change| case.graph.sharers_of(change) == 1;
+    let newest = node.changes.iter().rfind(is_earlier).filter(is_own)?;
+    // New pods that are ready do not fail themselves if packets to them are lost, unless a policy selects their new labels.
+    let is_cut_off =
+        case.best.statement.kind.is(Tag::LostPackets) && services::cut_off_node(case.graph.facts, case.best).is_some();
+    let is_new_pod = matches!(newest.action, ChangeAction::Replaced | ChangeAction::Restarted);
+    let has_new_labels = newest.object.as_ref().is_some_and(|object| object.has_field("labels"));
+    if is_cut_off && subject == case.subject && is_new_pod && !has_new_labels {
+        return None;
+    }
+    // A slow start or a time without visitors can lie between the change and the impact.
+    let is_its_own =
+        |it: &&Finding| if it.is_from_client() { it.client.as_ref() == Some(subject) } else { it.subject == *subject };
+    let has_never_worked = case.node.findings.iter().filter(is_its_own).any(Finding::is_from_start);
+    let mut starts = case.graph.facts.replicas(subject.name()).iter().filter_map(|replica| replica.started_at());
+    let is_rolled_out = newest.begins_rollout() && starts.any(|at| is_just_before(at, case.since));
+    let is_fresh = is_just_before(newest.at, case.since)
+        || ((has_never_worked || is_rolled_out) && is_within(newest.at, case.since, [EFFECT_LATER_MS, 0]));
+    // A deployment has several steps, and the later ones do not say what is new.
+    let steps = node
+        .changes
+        .iter()
+        .filter(is_earlier)
+        .filter(is_own)
+        .filter(|step| is_within(step.at, newest.at, [AFTER_CHANGE_MS, 0]));
+    steps.max_by_key(|step| (step.is_specific(), step.detail.is_none())).filter(|_| is_fresh)
+}
+
+/// Other clients succeed at the same server. So the cause is the network from the only host that fails, or the only client that does.
 fn only_failing_client<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
     let findings = || case.node.findings.iter().filter(|finding| finding.statement.weight < Weight::Harmless);
     let edge_of = |client| &case.graph.node(client).servers[case.subject];
@@ -242,7 +239,10 @@ fn only_failing_client<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
     let route_of = |client: &&Subject| route(case, case.graph.node(client).endpoint.as_ref()?);
     let common_route = only(BTreeSet::from_iter(affected.iter().map(route_of))).flatten();
     let bad_route = common_route.filter(|route| !witnesses.iter().filter_map(route_of).any(|good| good == *route));
-    let subject = only(affected).cloned().or(bad_route);
+    // A network cannot make a server respond with errors to one client.
+    let may_be_network = case.best.edge().is_some() || case.best.makes_wait();
+    let client = only(affected).cloned();
+    let subject = if may_be_network { bad_route.or(client) } else { client.or(bad_route) };
     Vec::from_iter(subject.map(|subject| Reason::Comparison(witnesses).blames(&subject, COMPARISON)))
 }
 
@@ -254,63 +254,25 @@ fn hidden_behind<'g>(case: &Case<'g>, client: &'g Subject) -> Vec<Reached<'g>> {
     })
 }
 
-/// Each server behind an opaque edge is a suspect. It leads if the traffic points to it.
-fn opaque_servers<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
-    let hidden = hidden_behind(case, case.subject);
-    let mut clues = Vec::from_iter(hidden.iter().map(|server| {
-        let is_silent = server.node.servers.values().chain([server.edge]).any(|edge| edge.has_just_ended(case.since));
-        let steps = if server.from == case.subject { 1.0 } else { 2.0 } - if is_silent { 0.5 } else { 0.0 };
-        Reason::OpaqueEdge("is a server of several harmed workloads").blames(server.name, PRIOR * ONE_STEP.powf(steps))
-    }));
-    if let Some(server) = case.node.findings.iter().find_map(|finding| finding.requests()?.mirrors.as_ref()) {
-        clues.push(
-            Reason::OpaqueEdge("gets as many requests as its client fails").blames(&Subject::of(server), 2.0 * PRIOR),
-        );
-    }
-    let servers = || case.node.servers.iter().filter(|(_, edge)| !edge.is_placement);
-    if let Some((server, edge)) = only(servers())
-        && case.graph.node(server).endpoint.as_ref().is_some_and(|endpoint| endpoint.host.is_some())
-        && if edge.has_just_ended(case.since) { case.best.makes_wait() } else { !hidden.is_empty() }
-    {
-        clues.push(Reason::OpaqueEdge("is the only server of its client").blames(server, PRIOR / ONE_STEP));
-    }
-    // A request inside TLS can look answered, because the server sends session tickets first.
-    if case.best.makes_wait()
-        && (case.best.has_failures() || case.best.may_be_idle())
-        && let Some((server, edge)) =
-            only(servers().filter(|(server, edge)| edge.is_opaque && case.graph.is_connected(case.subject, server)))
-        && (case.best.is_critical() || edge.has_just_ended(case.since))
-    {
-        clues.push(
-            Reason::OpaqueEdge("is the only server that its client can be waiting for")
-                .blames(server, PRIOR / ONE_STEP),
-        );
-    }
-    clues
-}
-
-/// Of the servers behind opaque edges, only the deepest one logs new errors. Its clients log errors as an effect, so those of the subject
-/// count only if they are about its own code, files or memory.
-fn new_errors_in_logs<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
-    let logs_errors = |server: &Reached<'_>| server.node.log(case.since).is_some();
+/// Of the servers behind opaque edges, only the deepest one logs new errors. Its clients log errors as an effect.
+fn server_that_logs_errors<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
+    let logs_errors = |server: &Reached<'_>| server.node.logged_error(case.since).is_some();
     let hidden = hidden_behind(case, case.subject);
     let deepest = hidden.iter().filter(|it| logs_errors(it) && !hidden_behind(case, it.name).iter().any(logs_errors));
-    let logged =
-        case.node.log(case.since).map(|log| log.note.class).filter(|_| !hidden.is_empty() || case.best.makes_wait());
-    let is_own = logged.is_some_and(|kind| kind.is(Tag::OwnCode) || kind == Kind::OutOfMemory);
-    let subject = only(deepest).map(|server| server.name).or(is_own.then_some(case.subject));
-    Vec::from_iter(subject.map(|subject| Reason::OpaqueEdge("logs a new error").blames(subject, OWN_EVIDENCE)))
+    Vec::from_iter(only(deepest).map(|server| Reason::Log.blames(server.name, OWN_EVIDENCE)))
 }
 
-/// The things that the subject shares with others: its host and its firewall, a disk, its clients and the networks from them, and DNS.
+/// A server is not suspect just because scope cannot see its errors. So it wins only if several of its clients fail at once.
+fn shared_servers<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
+    let direct = hidden_behind(case, case.subject).into_iter().filter(|server| server.from == case.subject);
+    direct.map(|server| Reason::Shared.blames(server.name, ONE_STEP * PRIOR)).collect()
+}
+
+/// The things that the subject shares with others: its host, a disk, its clients and the networks from them, and DNS.
 fn shared_parts<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
-    let facts = case.graph.facts;
     let kind = case.best.statement.kind;
-    let clients =
-        case.node.findings.iter().flat_map(|it| &it.client).filter_map(|it| case.graph.node(it).endpoint.as_ref());
-    let host_of = |endpoint| facts.host_of(endpoint).map(|host| host.graph.name().to_owned());
-    let own_host = host_of(&case.best.endpoint).filter(|_| !case.best.is_host_a_witness);
-    let logged = case.node.log(case.since).map(|log| log.note.class);
+    let own_host = own_host(case);
+    let logged = case.node.logged_error(case.since).map(|note| note.class);
     let mut parts = BTreeSet::new();
     if case.best.edge().is_some_and(|edge| matches!(edge.failure, Failure::LookupError | Failure::LookupTimedOut)) {
         parts.insert(Subject::Dns);
@@ -319,32 +281,36 @@ fn shared_parts<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
     if case.best.error_class().map_or(logged.is_some_and(|it| it.is(Tag::Storage)), |it| it == Kind::DiskFull) {
         parts.extend(own_host.clone().map(|host| Subject::Disk { host }));
     }
-    for client in clients.clone().filter(|_| kind.is(Tag::LostPackets)).filter(|client| client.container.is_some()) {
+    for client in
+        affected_clients(case).filter(|_| kind.is(Tag::LostPackets)).filter(|client| client.container.is_some())
+    {
         parts.insert(Subject::of(client));
         parts.extend(route(case, client).or_else(|| common_network(case, client)));
     }
     let own = itself(case).points;
     let mut clues = Vec::from_iter(parts.iter().map(|part| Reason::Shared.blames(part, ONE_STEP * own)));
     let of_host = if kind.is(Tag::LostPackets) { ONE_STEP * own } else { HOST * PRIOR };
-    clues.extend(own_host.clone().map(|host| Reason::Shared.blames(&Subject::Endpoint(host), of_host)));
-
-    // A firewall goes on dropping packets, so the first visitor can come minutes later.
-    let may_be_cut_off = case.node.findings.iter().any(|it| it.edge().is_some() || it.makes_wait())
-        || [kind].into_iter().chain(logged).any(|kind| kind.is(Tag::LostPackets) || kind == Kind::SiteDown);
-    let cuts_off = |it: &&Change| {
-        it.action == ChangeAction::Firewall && is_within(it.at, case.since, [EFFECT_LATER_MS, BEFORE_CHANGE_MS])
-    };
-    for host in BTreeSet::from_iter(clients.filter_map(host_of).chain(own_host)).into_iter().map(Subject::Endpoint) {
-        let change = case.graph.node(&host).changes.iter().rfind(cuts_off).filter(|_| may_be_cut_off);
-        clues.extend(change.map(|change| Reason::Change(change).blames(&host, ONE_STEP * CHANGE)));
-    }
+    clues.extend(own_host.map(|host| Reason::Shared.blames(&Subject::Endpoint(host), of_host)));
     clues
 }
 
-/// A job can hold a lock or use up a server. This is only a suspicion, because jobs start all the time.
-fn new_client<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
-    let client = case.graph.new_client_of(case.subject);
-    Vec::from_iter(client.map(|it| Reason::OpaqueEdge("has just started").blames(it, ONE_STEP * itself(case).points)))
+/// The firewall has changed on the host of the subject or of a client. It goes on dropping packets, so the first visitor can come later.
+fn firewall_change<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
+    let logged = case.node.logged_error(case.since).map(|note| note.class);
+    let mut kinds = [case.best.statement.kind].into_iter().chain(logged);
+    // A server that has crashed is unreachable with any firewall.
+    let is_unreachable = case.node.findings.iter().any(|it| it.edge().is_some() || it.makes_wait());
+    let may_be_cut_off = (is_unreachable && !case.best.is_fault())
+        || kinds.any(|kind| kind.is(Tag::LostPackets) || kind == Kind::SiteDown);
+    let cuts_off = |it: &&Change| {
+        it.action == ChangeAction::Firewall && is_within(it.at, case.since, [EFFECT_LATER_MS, BEFORE_CHANGE_MS])
+    };
+    let hosts = affected_clients(case).filter_map(|client| host_of(case, client)).chain(own_host(case));
+    let hosts = BTreeSet::from_iter(hosts.filter(|_| may_be_cut_off).map(Subject::Endpoint));
+    let with_change = |host: &Subject| {
+        Some(Reason::Change(case.graph.node(host).changes.iter().rfind(cuts_off)?).blames(host, ONE_STEP * CHANGE))
+    };
+    hosts.iter().filter_map(with_change).collect()
 }
 
 /// A pod that passes its probes can refuse a connection, but it seldom ignores one, and it cannot be unreachable.
@@ -352,15 +318,25 @@ fn pod_network<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
     let points = if case.best.statement.kind.is(Tag::LostPackets) { 2.0 } else { ONE_STEP } * PRIOR;
     let network =
         services::cut_off_node(case.graph.facts, case.best).map(|host| Subject::PodNetwork { host: host.to_owned() });
-    Vec::from_iter(
-        network.map(|it| Reason::OpaqueEdge("lies between a client and pods that are ready").blames(&it, points)),
-    )
+    Vec::from_iter(network.map(|network| Reason::Comparison(Vec::new()).blames(&network, points)))
+}
+
+fn affected_clients<'g>(case: &Case<'g>) -> impl Iterator<Item = &'g SymptomEndpoint> {
+    let clients = case.node.findings.iter().flat_map(|finding| &finding.client);
+    clients.filter_map(|client| case.graph.node(client).endpoint.as_ref())
+}
+
+fn host_of(case: &Case<'_>, endpoint: &SymptomEndpoint) -> Option<String> {
+    Some(case.graph.facts.host_of(endpoint)?.graph.name().to_owned())
+}
+
+fn own_host(case: &Case<'_>) -> Option<String> {
+    host_of(case, &case.best.endpoint).filter(|_| !case.best.is_host_a_witness)
 }
 
 /// The way from the host of a client to the subject, unless both are on one host.
 fn route(case: &Case<'_>, client: &SymptomEndpoint) -> Option<Subject> {
-    let [from, to] =
-        [client, &case.best.endpoint].map(|end| Some(case.graph.facts.host_of(end)?.graph.name().to_owned()));
+    let [from, to] = [client, &case.best.endpoint].map(|end| host_of(case, end));
     (from != to).then_some(Subject::Route { from: from?, to })
 }
 

@@ -62,7 +62,7 @@ fn of_requests(facts: &Facts<'_>, reported: &Reported<'_>, degradation: &Degrada
     if degradation.has_good_replica {
         statement.predicate += ", but not on all replicas";
     }
-    // Rejections are what the clients deserve, unless a change explains them.
+    // Rejections can be what one client deserves, so the incident decides whether they are critical.
     let is_critical = degradation.is_severe && statement.kind != Kind::Rejecting;
     let finding = Finding::new(server.clone(), statement, symptom.since).critical_if(is_critical);
     let severity = finding.severity.filter(|_| !reported.is_pending);
@@ -116,7 +116,9 @@ fn of_own_state(facts: &Facts<'_>, Reported { symptom, is_pending, .. }: &Report
     let Some(statement) = Statement::of_symptom(&symptom.kind, replica.map(|replica| replica.container)) else {
         return Vec::new();
     };
-    let is_harmful = symptom.is_outage || (statement.kind.is(Tag::Harmful) && symptom.is_in_use);
+    // A failing health check and a new error are two independent signs.
+    let is_confirmed_by_log = symptom.kind == SymptomKind::Unhealthy && facts.has_lasting_error(subject);
+    let is_harmful = symptom.is_outage || (statement.kind.is(Tag::Harmful) && symptom.is_in_use) || is_confirmed_by_log;
     let is_critical = is_harmful && !others_carry_on(facts, symptom, replica);
     let detail = match symptom.kind {
         SymptomKind::Exhausted { limit: Limit::Space | Limit::Inodes, max, .. } => Detail::FileSystem(max),

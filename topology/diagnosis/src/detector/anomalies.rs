@@ -1,23 +1,23 @@
-//! Detects traffic anomalies: the usual traffic of a workload stops, moves or breaks into short connections, right after a change of the
-//! client or the server.
+//! Detects traffic anomalies: the usual traffic of a workload stops, moves or breaks into short connections, and at the same time the client
+//! or the server begins to log a new error.
 //!
 //! Time is divided into *slots* of one burst. For each server of a client, the detector learns how many of the slots in which the client is
-//! called also have traffic to that server. So a time without visitors says nothing. A run of slots without this traffic is an anomaly
-//! if chance hardly explains it. Deployments often cause one on purpose, so the module `new_errors` must confirm it.
+//! called also have traffic to that server. So a time without visitors says nothing. The traffic has changed if chance hardly explains
+//! a run of slots without it. Deployments often do that on purpose, so an anomaly also needs the error.
 
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use topology::Timestamp;
-use topology::model::fact::{Anomaly, ChangeAction, Direction, Protocol, SymptomEndpoint, SymptomKind, WorkloadReport};
+use topology::model::fact::{Anomaly, Direction, Protocol, SymptomEndpoint, SymptomKind, WorkloadReport};
 use topology::model::signal::Signal;
 
 use super::dependencies::Dependencies;
 use super::exchanges::Exchanges;
 use super::round::{Observation, PAST_KEPT, RECENT, Round, STABLE, Topic};
 use crate::Moment;
-use crate::closeness::TOGETHER_MS;
+use crate::closeness::{TOGETHER_MS, is_within};
 
 /// An anomaly is a run of at least this many slots, which chance causes less often than this. A restart takes fewer.
 const MISSES_MIN: u32 = 4;
@@ -76,14 +76,19 @@ struct Route {
     #[serde(skip)]
     was_interrupted: bool,
     anomaly: Option<Noticed>,
+    /// When it has last had one, unless its traffic has been as usual since.
+    #[serde(default)]
+    last_anomaly_at: Option<Timestamp>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Noticed {
     anomaly: Anomaly,
-    changed_at: Timestamp,
-    /// When it was noticed, or last had new errors.
-    suspected_at: Timestamp,
+    /// When the error began, and whether the server logs it.
+    #[serde(default)]
+    since: Timestamp,
+    #[serde(default)]
+    is_error_of_server: bool,
 }
 
 /// Something that happens in a share of the slots.
@@ -189,7 +194,7 @@ impl Client {
         self.routes.push(route);
     }
 
-    /// Forgets the routes that have had no traffic for the time `kept`, and those that have moved on purpose.
+    /// Forgets the routes that have had no traffic for the time `kept`.
     fn end_slot(&mut self, round: Round<'_>, has_pause: bool, kept: Duration) {
         let now = round.now.at;
         self.called_slots = self.called_slots.saturating_add(self.is_called.into());
@@ -205,12 +210,27 @@ impl Client {
             route.lasting_connection.end_slot(std::mem::take(&mut route.is_open), now);
         }
         for position in 0..self.routes.len() {
-            self.routes[position].anomaly = self.anomaly_of(&self.routes[position], round);
+            let anomaly = self.anomaly_of(&self.routes[position], round);
+            let route = &mut self.routes[position];
+            let is_broken = route.traffic.is_broken() || route.lasting_connection.is_broken();
+            let is_recent = |at: &Timestamp| is_broken && at.seconds_until(now) < RECENT.as_secs();
+            route.last_anomaly_at = anomaly.map(|_| now).or(route.last_anomaly_at.filter(is_recent));
+            route.anomaly = anomaly;
         }
-        self.routes.retain(|route| match route.anomaly {
-            Some(noticed) => noticed.suspected_at.seconds_until(now) < RECENT.as_secs(),
-            None => route.traffic.hit_at.seconds_until(now) < kept.as_secs(),
-        });
+        if self.routes.iter().any(|route| route.anomaly.is_some()) && !round.runs(&self.subject) {
+            self.follow_replacement(round);
+        }
+        self.routes.retain(|route| route.anomaly.is_some() || route.traffic.hit_at.seconds_until(now) < kept.as_secs());
+    }
+
+    /// The symptom must name the container that runs now, which may never have had a connection.
+    fn follow_replacement(&mut self, round: Round<'_>) {
+        let graph = &round.host.graph;
+        let running = graph.containers.values().filter(|container| container.state.is_running());
+        let mut endpoints = running.map(|container| SymptomEndpoint::of_container(graph, container));
+        if let Some(replacement) = endpoints.find(|endpoint| endpoint.name == self.subject.name) {
+            self.subject = replacement;
+        }
     }
 
     fn anomaly_of(&self, route: &Route, round: Round<'_>) -> Option<Noticed> {
@@ -226,29 +246,34 @@ impl Client {
             _ if route.traffic.is_broken() => (Anomaly::Ended, &route.traffic),
             _ => return None,
         };
-        let now = round.now.at;
-        let ends = [&self.subject, &route.server];
-        if let Some(old) = route.anomaly {
-            let has_errors = ends.iter().any(|end| has_new_errors(round, end));
-            return Some(Noticed { anomaly, suspected_at: if has_errors { now } else { old.suspected_at }, ..old });
-        }
-        let changed_at = ends.iter().filter_map(|end| last_change(round, end)).max()?;
-        // The old replica can still have had traffic, and the new one needs time to start.
-        let follows_change = baseline.hit_at.0 <= changed_at.0.saturating_add(TOGETHER_MS)
-            && baseline.broken_at.is_none_or(|at| at.seconds_until(changed_at) < RECENT.as_secs())
-            && changed_at.seconds_until(now) >= round.timing.requests_hold.as_secs();
         // A program often calls a server only when it starts, for example to look for updates.
-        let was_usual = route.first_used_at.seconds_until(changed_at) >= STABLE.as_secs();
-        (was_usual && follows_change).then_some(Noticed { anomaly, changed_at, suspected_at: now })
+        if route.first_used_at.seconds_until(baseline.hit_at) < STABLE.as_secs() {
+            return None;
+        }
+        // An error that pauses with the visitors begins anew. It still belongs to the same anomaly.
+        let belongs =
+            |since: &Timestamp| is_within(*since, baseline.hit_at, [TOGETHER_MS; 2]) || route.last_anomaly_at.is_some();
+        let mut ends = [(&self.subject, false), (&route.server, true)];
+        ends.sort_by_key(|(_, is_server)| route.anomaly.is_some_and(|old| old.is_error_of_server != *is_server));
+        ends.into_iter().find_map(|(end, is_error_of_server)| {
+            let since = lasting_errors(round, end).filter(belongs).min()?;
+            Some(Noticed { anomaly, since, is_error_of_server })
+        })
     }
 
     fn observations(&self, now: Moment) -> impl Iterator<Item = Observation> {
         self.routes.iter().filter_map(move |route| {
             let has_returned = |noticed: &Noticed| noticed.anomaly == Anomaly::Ended && route.traffic.is_hit;
-            let Noticed { anomaly, changed_at, .. } = route.anomaly.filter(|noticed| !has_returned(noticed))?;
+            let Noticed { anomaly, since, is_error_of_server } =
+                route.anomaly.filter(|noticed| !has_returned(noticed))?;
             let topic = Topic::Route(route.server.name.clone(), route.port);
-            let kind = SymptomKind::TrafficAnomaly { server: route.server.clone(), port: route.port, anomaly };
-            Some(Observation::new(self.subject.clone(), topic, kind, Moment { at: changed_at, ..now }))
+            let kind = SymptomKind::TrafficAnomaly {
+                server: route.server.clone(),
+                port: route.port,
+                anomaly,
+                is_error_of_server,
+            };
+            Some(Observation::new(self.subject.clone(), topic, kind, Moment { at: since, ..now }))
         })
     }
 }
@@ -283,15 +308,12 @@ impl SlotBaseline {
     }
 }
 
-/// By the clock of this host.
-fn last_change(round: Round<'_>, workload: &SymptomEndpoint) -> Option<Timestamp> {
-    let host = round.cluster.host(workload.host.as_ref()?)?;
-    let report = host.graph.workloads.get(&WorkloadReport::new(workload.clone()).key())?;
-    Some(host.clock.ours(report.changes.iter().rfind(|change| change.action != ChangeAction::Load)?.at))
-}
-
-fn has_new_errors(round: Round<'_>, workload: &SymptomEndpoint) -> bool {
-    let host = workload.host.as_ref().and_then(|host| round.cluster.host(host));
-    let mut symptoms = host.into_iter().flat_map(|host| host.graph.symptoms.values());
-    symptoms.any(|symptom| symptom.kind == SymptomKind::NewErrors && symptom.subject.name == workload.name)
+/// The beginnings of the new errors that a workload keeps logging, by the clock of this host.
+fn lasting_errors(round: Round<'_>, workload: &SymptomEndpoint) -> impl Iterator<Item = Timestamp> {
+    let host = workload.host.as_ref().and_then(|peer| round.cluster.host(peer)).filter(|host| host.life.is_live());
+    let key = WorkloadReport::new(workload.clone()).key();
+    host.into_iter().flat_map(move |host| {
+        let notes = host.graph.workloads.get(&key).into_iter().flat_map(|report| &report.logs);
+        notes.filter(|note| note.is_lasting_error()).map(|note| host.clock.ours(note.since))
+    })
 }

@@ -136,6 +136,15 @@ impl Dependencies {
         })
     }
 
+    /// Each client with each server that it uses regularly, and uses now.
+    pub(super) fn regular(&self) -> impl Iterator<Item = (&SymptomEndpoint, &Dependency)> {
+        self.open.1.iter().filter_map(|(_, client, server)| {
+            let links = self.workloads.get(client)?;
+            let link = links.servers.get(server).filter(|link| link.is_regular)?;
+            Some((&links.subject, &link.dependency))
+        })
+    }
+
     pub(super) fn is_full(&self) -> bool {
         self.count >= LINKS_MAX
     }

@@ -3,71 +3,116 @@
 //! ```text
 //! Detector ── LogInterest ──▶ LogDetector::plan ── requests ──▶ the logs ── readings ──▶ LogDetector::take ── LogFindings ──▶ Detector
 //! ```
+//!
+//! - `followed` reads all logs in turn, and remembers what is usual in each.
+//! - `inquiries` reads the logs around a problem at once.
+//! - `quotes` keeps the unusual messages that both find. Their text never becomes a fact.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod followed;
+mod inquiries;
+mod quotes;
 
+use logs::{Excerpt, Explanation, Line, LogMemory, explain};
 use serde::{Deserialize, Serialize};
 use topology::model::fact::{LogNote, SymptomEndpoint, SymptomKind};
 use topology::model::graph::HostGraph;
 use topology::{ContainerId, Moment, Timestamp, Timing};
 
-use super::new_errors::{AnomalyEnd, LogBaselines, LogWatcher};
-use super::opaque_servers::OpaqueServers;
-use super::quotes::{LogReading, LogRequest, Quote, Quotes, SuspectSearch, Suspicion};
 use super::round::{Observation, Reports, Round, Topic};
+pub use followed::FollowedLogs;
+pub(super) use inquiries::InquirySearch;
+use inquiries::{AwaitedLog, Inquiries, Inquiry};
+pub use quotes::Quote;
+use quotes::Quotes;
 
 /// The workloads whose logs matter after one round of the detector.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct LogInterest {
-    /// By the name of the workload. Empty in a round without a diagnosis.
-    pub(super) suspects: BTreeMap<String, Suspicion>,
-    pub(super) anomalies: BTreeSet<AnomalyEnd>,
-    /// The containers that have just sent responses without a status.
-    pub(super) opaque_servers: BTreeSet<ContainerId>,
+    /// The nearest to a problem is first. Empty in a round without a diagnosis.
+    pub(super) inquiries: Vec<Inquiry>,
 }
 
-/// The classes and counts of errors in the logs. It has none of their text.
+/// The kinds and counts of unusual messages in the logs. It has none of their text.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct LogFindings {
-    /// Each with the name of its workload, the newest first.
+    /// Each with the name of its workload.
     notes: Vec<(String, LogNote)>,
-    /// The workloads that keep logging a new error, each with the time of its anomaly.
-    new_errors: Vec<(SymptomEndpoint, Timestamp)>,
-    /// See [`OpaqueServers::failures`].
-    failures: Vec<(SymptomEndpoint, Timestamp, bool)>,
+    /// The workloads in which an error has replaced a regular message, each with the time of this error.
+    ceased: Vec<(SymptomEndpoint, Timestamp)>,
     pub(super) is_full: bool,
 }
 
-/// Decides which logs to read, and keeps the messages that explain problems.
+/// The detector wants the newest lines of a log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LogRequest {
+    /// A container or a unit of this host.
+    pub container: ContainerId,
+    /// Older lines are not needed.
+    pub since: Timestamp,
+    /// The beginning of a problem, if it also wants the lines from before and after this time.
+    pub beginning: Option<Timestamp>,
+    /// Whether it also wants the output of the last health check.
+    pub is_unhealthy: bool,
+}
+
+impl LogRequest {
+    /// Maximum number of lines in each [part](Self::ends_of_parts).
+    pub const PART_LINES_MAX: u32 = 400;
+
+    /// A request for nothing else.
+    #[must_use]
+    pub fn newest_lines(container: ContainerId) -> Self {
+        Self { container, since: Timestamp(0), beginning: None, is_unhealthy: false }
+    }
+
+    /// After the newest lines, a reading has the last ones before each of these times. So a flood hides neither the first error nor what
+    /// is usual.
+    pub fn ends_of_parts(&self) -> impl Iterator<Item = Timestamp> {
+        let after = |beginning: Timestamp| Timestamp(beginning.0.saturating_add(inquiries::EARLIER_MS * 5 / 4));
+        self.beginning.into_iter().flat_map(move |beginning| [after(beginning), beginning])
+    }
+}
+
+/// The response to a [`LogRequest`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogReading {
+    /// The container of the request.
+    pub container: ContainerId,
+    /// See [`Excerpt::lines`].
+    pub lines: Vec<Line>,
+    /// Whether no line is missing between [`LogRequest::since`] and the first one. A reading that has failed has neither this nor lines.
+    pub has_start: bool,
+    /// The output of the last health check, if it has failed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub health_check: Vec<Line>,
+}
+
+/// Decides which logs to read, and keeps their unusual messages.
 #[derive(Debug, Default)]
 pub struct LogDetector {
+    followed: FollowedLogs,
+    inquiries: Inquiries,
     quotes: Quotes,
-    watcher: LogWatcher,
-    opaque_servers: OpaqueServers,
     requests: Vec<LogRequest>,
 }
 
 impl LogDetector {
-    /// Continues with the [quotes](Self::quotes) and the [baselines](Self::baselines) from before a restart.
+    /// Continues with the [quotes](Self::quotes) and the [memories](Self::followed) from before a restart.
     #[must_use]
-    pub fn restored(quotes: Vec<Quote>, baselines: LogBaselines) -> Self {
-        let mut detector = Self::default();
-        detector.quotes.all = quotes;
-        detector.watcher.baselines = baselines;
-        detector
+    pub fn restored(quotes: Vec<Quote>, followed: FollowedLogs) -> Self {
+        Self { followed, quotes: Quotes { all: quotes }, ..Self::default() }
     }
 
     /// A detector that knows what this one would have saved before a restart, for replays.
     #[must_use]
     pub fn restarted(&self) -> Self {
-        Self::restored(self.quotes().to_vec(), self.baselines().clone())
+        Self::restored(self.quotes().to_vec(), self.followed.restarted())
     }
 
     /// Replaces the [requests](Self::requests). Whatever the interest is, they name only a few containers of `graph`.
     pub fn plan(&mut self, now: Moment, timing: &Timing, graph: &HostGraph, interest: &LogInterest) {
-        self.requests = self.quotes.plan(now, graph, &interest.suspects);
-        self.watcher.plan(now, timing, graph, &interest.anomalies, &mut self.requests);
-        self.opaque_servers.plan(now, timing, graph, &interest.opaque_servers, &mut self.requests);
+        self.requests = self.inquiries.plan(now, graph, &interest.inquiries);
+        self.followed.plan(now, timing, graph, &mut self.requests);
     }
 
     /// The logs that a later round needs.
@@ -79,49 +124,67 @@ impl LogDetector {
     /// Takes the readings that have ended since the last round. Returns all current findings.
     pub fn take(&mut self, now: Moment, readings: &[LogReading]) -> LogFindings {
         for reading in readings {
-            self.opaque_servers.take(now, reading);
-            let container = &reading.container;
-            let repeated = self.watcher.repeated(container).or_else(|| self.opaque_servers.failure(container));
-            self.quotes.take(now, reading, repeated);
-            self.watcher.take(now, reading);
+            if let Some((workload, memory)) = self.followed.take(now, reading) {
+                self.quotes.add_new_messages(workload, reading, memory);
+            }
+            if let Some(awaited) = self.inquiries.take(&reading.container) {
+                let explanations = self.explanations(now, &awaited, reading);
+                self.quotes.add_explanations(&awaited, &reading.container, explanations);
+            }
         }
+        self.quotes.end_ceased(&self.followed.lasting_messages());
         LogFindings {
-            notes: self.quotes.notes(),
-            new_errors: self.watcher.confirmed(),
-            failures: self.opaque_servers.failures(),
-            is_full: self.watcher.is_full() || self.opaque_servers.is_full(),
+            notes: self.quotes.notes(now.at, |workload| self.inquiries.beginning_of(workload)),
+            ceased: self.followed.ceased_work(),
+            is_full: self.followed.is_full(),
         }
     }
 
-    /// The messages that explain current and ended problems. They must stay on this host, unless somebody with the role `logs` asks.
+    /// The unusual messages, also of ended problems. They must stay on this host, unless somebody with the role `logs` asks.
     #[must_use]
     pub fn quotes(&self) -> &[Quote] {
         &self.quotes.all
     }
 
-    /// The usual errors, so that the peer can save them.
+    /// What is usual in each log, so that the peer can save it.
     #[must_use]
-    pub fn baselines(&self) -> &LogBaselines {
-        &self.watcher.baselines
+    pub fn followed(&self) -> &FollowedLogs {
+        &self.followed
+    }
+
+    fn explanations(&self, now: Moment, awaited: &AwaitedLog, reading: &LogReading) -> Vec<Explanation> {
+        // The log of a job is not followed, so only its own lines show what is usual.
+        let mut own = LogMemory::default();
+        let memory = self.followed.memory_of(&awaited.workload, &reading.container).unwrap_or_else(|| {
+            own.follow(&reading.lines, reading.has_start, now.at.exact());
+            &own
+        });
+        let excerpt = Excerpt {
+            lines: &reading.lines,
+            beginning: awaited.beginning.exact(),
+            now: now.at.exact(),
+            crash: awaited.crash.map(Timestamp::exact),
+        };
+        let mut all = explain(excerpt, memory);
+        if awaited.is_waiting {
+            all.extend(Explanation::of_last_message(&reading.lines));
+        }
+        all.extend(Explanation::of_health_check(&reading.health_check));
+        all
     }
 }
 
 impl LogFindings {
-    pub(super) fn observations(&self, now: Moment, search: &SuspectSearch) -> impl Iterator<Item = Observation> {
-        let new_errors = self.new_errors.iter().cloned().map(|(subject, at)| (subject, at, SymptomKind::NewErrors));
-        let unexplained = self.failures.iter().filter(|(_, at, _)| !search.has_outage_near(*at));
-        let failures = unexplained
-            .cloned()
-            .map(|(subject, at, has_replaced_work)| (subject, at, SymptomKind::LoggedFailure { has_replaced_work }));
-        let all = new_errors.chain(failures);
-        all.map(move |(subject, at, kind)| Observation::new(subject, Topic::Log(at), kind, Moment { at, ..now }))
+    pub(super) fn observations(&self, now: Moment) -> impl Iterator<Item = Observation> {
+        self.ceased.iter().cloned().map(move |(subject, at)| {
+            Observation::new(subject, Topic::Log(at), SymptomKind::WorkCeased, Moment { at, ..now })
+        })
     }
 
     pub(super) fn add_to(&self, reports: &mut Reports, round: Round<'_>) {
         for (name, note) in self.notes.iter().cloned() {
             let host = Some(round.host.graph.peer.clone());
-            let notes = &mut reports.of(&SymptomEndpoint { name, host, container: Some(note.container.clone()) }).logs;
-            notes.extend((notes.len() < LogNote::PER_WORKLOAD_MAX).then_some(note));
+            reports.of(&SymptomEndpoint { name, host, container: Some(note.container.clone()) }).logs.push(note);
         }
     }
 }

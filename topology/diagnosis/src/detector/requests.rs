@@ -8,7 +8,6 @@
 
 mod baseline;
 mod comparison;
-mod mirrors;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -24,7 +23,6 @@ use super::exchanges::{Exchange, Exchanges};
 use super::round::{BadSignal, INTERVAL, LastBad, PAST_KEPT, RECENT, Round, STABLE, Serials, Stage};
 use baseline::{Impact, Period, WINDOW};
 use comparison::{Comparison, Deviation, Level};
-use mirrors::Mirrors;
 
 /// Number of rounds in [`WINDOW`].
 const WINDOW_ROUNDS: usize = (WINDOW.as_secs() / INTERVAL.as_secs()) as usize;
@@ -89,7 +87,7 @@ struct Replica {
 struct Trouble {
     evidence: Evidence,
     deviation: Deviation,
-    /// The deviation is published again only with a new stage or a first suspect, so that the fact seldom changes.
+    /// The deviation is published again only with a new stage, so that the fact seldom changes.
     published: Option<(Stage, Deviation)>,
 }
 
@@ -105,7 +103,6 @@ struct Observation {
 #[derive(Debug, Default)]
 pub(super) struct Requests {
     calls: BTreeMap<CallKey, Call>,
-    mirrors: Mirrors,
     burst_began_at: Duration,
 }
 
@@ -129,10 +126,7 @@ impl Requests {
         let kept = if self.is_full() { RECENT } else { PAST_KEPT };
         self.calls.retain(|_, call| now - call.used_at < kept || call.troubles().next().is_some());
         if !exchanges.has_pause || !exchanges.all.is_empty() {
-            self.mirrors.follow(&exchanges.all);
-            for (key, call) in &mut self.calls {
-                call.evaluate(round, self.mirrors.server_of(&key.own).filter(|_| key.direction == Direction::Incoming));
-            }
+            self.calls.values_mut().for_each(|call| call.evaluate(round));
         }
         self.forget_unknown_clients(now);
         self.calls.iter_mut().flat_map(|(key, call)| call.verdicts(key, round, serials)).collect()
@@ -154,9 +148,9 @@ impl Requests {
             for (key, call) in calls {
                 let client = if key.other.is_empty() { "outside" } else { &key.other };
                 let rate = call.load / timing.burst.as_secs_f64();
-                // Some requests lack their client, and look like those from outside. Everybody calls DNS now and then.
+                // Requests whose client is unknown look like those from outside, or from its host. Everybody calls DNS now and then.
                 let is_new = rate > 0.0
-                    && !key.other.is_empty()
+                    && key.other.contains('/')
                     && call.protocol != RequestProtocol::Dns
                     && clients.insert(&key.other);
                 let has_multiplied = call.load >= (SPIKE_FACTOR * call.peak).max(all).max(SPIKE_MIN);
@@ -227,10 +221,9 @@ impl Requests {
 }
 
 impl Call {
-    /// `mirrored` is a server of the workload for each of whose requests the workload fails one.
-    fn evaluate(&mut self, round: Round<'_>, mirrored: Option<&SymptomEndpoint>) {
+    fn evaluate(&mut self, round: Round<'_>) {
         let now = round.now.uptime;
-        let observe_all = |replica| Impact::ALL.map(|impact| self.observe(replica, impact, mirrored, now));
+        let observe_all = |replica| Impact::ALL.map(|impact| self.observe(replica, impact, now));
         let observations: Vec<_> = self.replicas.values().map(observe_all).collect();
         let confirmed = self.troubles().map(|trouble| &trouble.evidence).filter(|evidence| evidence.is_confirmed());
         let symptom_since = confirmed.map(|evidence| evidence.since.uptime).min();
@@ -262,13 +255,7 @@ impl Call {
     }
 
     /// `None` if the round says nothing about this impact.
-    fn observe(
-        &self,
-        replica: &Replica,
-        impact: Impact,
-        mirrored: Option<&SymptomEndpoint>,
-        now: Duration,
-    ) -> Option<Observation> {
+    fn observe(&self, replica: &Replica, impact: Impact, now: Duration) -> Option<Observation> {
         let good = Observation { impact, deviation: None, chance: 0.0 };
         let Some(newest) = replica.counts_at(now).filter(|counts| impact.exposed(counts) > 0) else {
             // A request that waits is counted in each round.
@@ -299,7 +286,6 @@ impl Call {
             of_all_replicas: period_of(self.replicas.values(), from, time),
             usual,
             protocol: self.protocol,
-            mirrored,
         };
         // After a repair, the window is still bad, and a busy server still has its usual errors.
         let is_typical = usual.share(impact, newest) >= usual.share(impact, &comparison.recent.counts) / 3.0;
@@ -336,10 +322,7 @@ impl Call {
             // If the requests end now, a brief trouble never recovers, and would take the blame for the next outage.
             let grace = round.timing.requests_hold;
             let stage = trouble.evidence.stage(grace, serials).filter(|_| !trouble.evidence.was_brief(grace));
-            let is_current = |(old_stage, old): &(Stage, Deviation)| {
-                Some(*old_stage) == stage && (old.mirrors.is_some() || trouble.deviation.mirrors.is_none())
-            };
-            if !trouble.published.as_ref().is_some_and(is_current) {
+            if trouble.published.as_ref().map(|(old, _)| *old) != stage {
                 trouble.published = stage.map(|stage| (stage, trouble.deviation.clone()));
             }
         }
@@ -383,7 +366,6 @@ impl Call {
             is_from_start: since.uptime.saturating_sub(replica.began_at) < round.timing.burst,
             has_good_replica: is_server && round.runs(subject) && self.replicas.iter().any(is_good),
             worse: deviation.worse,
-            mirrors: deviation.mirrors,
             error: deviation.error,
             waiting: deviation.waiting,
             is_sql: matches!(self.protocol, RequestProtocol::Postgres | RequestProtocol::Mysql),

@@ -123,13 +123,11 @@ impl Unresolved {
 
 /// A worker without clients logs its errors by itself, so their end is evidence.
 fn needs_traffic(symptom: &Symptom) -> bool {
-    matches!(
-        symptom.kind,
-        SymptomKind::Failing(_)
-            | SymptomKind::Degraded(_)
-            | SymptomKind::PortClosed(_)
-            | SymptomKind::LoggedFailure { .. }
-    ) || (symptom.kind == SymptomKind::NewErrors && symptom.is_in_use)
+    match symptom.kind {
+        SymptomKind::Failing(_) | SymptomKind::Degraded(_) | SymptomKind::PortClosed(_) => true,
+        SymptomKind::WorkCeased | SymptomKind::TrafficAnomaly { .. } => symptom.is_in_use,
+        _ => false,
+    }
 }
 
 /// Looks for evidence that a signal, which was last bad at `bad_at`, is over.
@@ -147,8 +145,8 @@ impl<'a> Recovery<'a> {
             SymptomKind::Degraded(degradation) => self.of_requests(subject, degradation),
             SymptomKind::PortClosed(port) if subject.container.is_none() => !self.is_closed_entrance(subject, *port),
             SymptomKind::PortClosed(port) => self.of_port(subject, *port),
-            SymptomKind::LoggedFailure { .. } => self.of_logged_failure(subject),
-            SymptomKind::NewErrors => self.of_new_errors(subject),
+            SymptomKind::WorkCeased => self.of_ceased_work(subject),
+            SymptomKind::TrafficAnomaly { server, .. } => self.of_anomaly(subject, server),
             _ => true,
         }
     }
@@ -230,25 +228,19 @@ impl<'a> Recovery<'a> {
     }
 
     /// With each client, the log of a server is read again, and shows whether it still fails.
-    fn of_logged_failure(&self, server: &SymptomEndpoint) -> bool {
+    fn of_ceased_work(&self, server: &SymptomEndpoint) -> bool {
         self.visits(server).next().is_some() || self.has_moved_on(server)
     }
 
     /// Needs a visit without a failure, or a start at either end of the anomalous traffic.
-    fn of_new_errors(&self, subject: &SymptomEndpoint) -> bool {
-        let Round { now, cluster, host, .. } = self.round;
+    fn of_anomaly(&self, subject: &SymptomEndpoint, server: &SymptomEndpoint) -> bool {
+        let Round { now, host, .. } = self.round;
         let counts_requests = host.graph.status.sources.get("requests").is_none_or(|it| it.state != SourceState::Off);
         let has_good_visit = match counts_requests {
             true => self.visits(subject).any(|counts| counts.responses > 0 && counts.failures() == 0),
             false => self.past.served_at(&subject.name) == Some(now.uptime),
         };
-        let is_repaired_anomaly = |symptom: &Symptom| {
-            let SymptomKind::TrafficAnomaly { server, .. } = &symptom.kind else { return false };
-            let ends = [&symptom.subject, server];
-            ends.iter().any(|end| end.name == subject.name) && ends.iter().any(|end| self.has_started(end))
-        };
-        let mut symptoms = cluster.hosts().flat_map(|(_, host)| host.graph.symptoms.values());
-        has_good_visit || self.has_moved_on(subject) || symptoms.any(|symptom| is_repaired_anomaly(symptom))
+        has_good_visit || self.has_moved_on(subject) || self.has_started(subject) || self.has_started(server)
     }
 
     /// The requests of each client of a server in this round.

@@ -1,14 +1,12 @@
 //! Compares two descriptions of an outage: the `old` one that the tracker keeps, and a `new` one from the diagnosis.
 
-use std::cmp::Reverse;
-
 use topology::model::kind::Tag;
 
 use crate::problem::{Basis, Problem};
 
-/// Whether it only lists suspects.
+/// Whether it only lists suspects. A fault is certain, even if another workload may have caused it.
 pub(super) fn is_guess(problem: &Problem) -> bool {
-    !problem.suspects.is_empty()
+    !problem.suspects.is_empty() && problem.basis != Basis::Fault
 }
 
 /// Whether `new` names the cause that `old` has lacked, or a fault that has taken the place of an equally certain one.
@@ -43,7 +41,7 @@ pub(super) fn is_better_description(old: &Problem, new: &Problem) -> bool {
 
 /// The best description has the lowest rank.
 fn rank(problem: &Problem) -> impl Ord + use<> {
-    (problem.severity, problem.basis, !problem.is_fault(), Reverse(problem.evidence.len()))
+    (problem.severity, problem.basis, !problem.is_fault())
 }
 
 /// Whether `new` shows that `old` was wrong or incomplete.

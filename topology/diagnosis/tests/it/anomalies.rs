@@ -1,4 +1,4 @@
-//! Traffic that ends, moves or breaks up after a deployment.
+//! Traffic that ends, moves or breaks up, together with a new error in a log.
 
 use topology::model::fact::{Direction, ExitCause, Fact, ProbeStatus, SourceMode, SourceState, SourceStatus};
 use topology::model::metrics::RequestProtocol::Http;
@@ -13,14 +13,6 @@ const ERROR: &str = "ERROR the queue has no such topic";
 const TO_PAYMENT: u32 = 4;
 
 impl Shop {
-    /// For some minutes, a service logs the same line every 20 seconds.
-    fn repeat(&mut self, minutes: usize, service: Service, text: &str) {
-        for _ in 0..3 * minutes {
-            self.write(service, text);
-            self.pass(20);
-        }
-    }
-
     fn deploy_worker_without_db(&mut self) {
         self.deploy(WORKER);
         self.close(WORKER, DB_AT);
@@ -28,9 +20,15 @@ impl Shop {
 }
 
 #[test]
-fn an_anomaly_with_new_errors_at_either_end_is_an_outage_of_the_changed_workload() {
-    let cases: [(Incident, Service, &str, &str); 3] = [
-        (Shop::deploy_worker_without_db, WORKER, "shop/worker", "shop/db no longer gets traffic from shop/worker"),
+fn an_anomaly_is_an_outage_of_the_end_that_logs_a_new_error() {
+    let cases: [(Incident, Service, &str, &str); 4] = [
+        (
+            Shop::deploy_worker_without_db,
+            WORKER,
+            "shop/worker",
+            "no longer calls shop/db, since it changed from worker:1",
+        ),
+        (|shop| shop.close(WORKER, DB_AT), DB, "shop/db", "no longer gets traffic from shop/worker"),
         (
             |shop| {
                 shop.deploy(DB);
@@ -38,7 +36,7 @@ fn an_anomaly_with_new_errors_at_either_end_is_an_outage_of_the_changed_workload
                 shop.open(WORKER, Direction::Outgoing, "172.17.1.4:22");
             },
             WORKER,
-            "shop/db",
+            "shop/worker",
             "on port 22 instead of 80",
         ),
         (
@@ -48,22 +46,23 @@ fn an_anomaly_with_new_errors_at_either_end_is_an_outage_of_the_changed_workload
             },
             PAYMENT,
             "shop/payment",
-            "keeps dropping the connection",
+            "has only short connections from shop/api",
         ),
     ];
     for (deployment, writer, subject, words) in cases {
-        let mut shop = Shop::new();
+        let mut shop = Shop::with_known_logs();
         deployment(&mut shop);
-        shop.repeat(2, writer, ERROR);
+        shop.repeat(3, writer, ERROR);
         let problem = shop.problem();
         assert!(shop.was_critical && problem.subject == subject && problem.summary.contains(words), "{problem:#?}");
-        assert_eq!((problem.logs.len(), shop.quotes()), (1, vec![ERROR]), "{problem:#?}");
+        let logs = problem.differences.iter().filter(|difference| difference.log.is_some());
+        assert_eq!((logs.count(), shop.quotes(), problem.suspects.len()), (1, vec![ERROR], 2), "{problem:#?}");
     }
 }
 
 #[test]
 fn a_client_that_fails_at_another_server_does_not_blame_the_one_that_it_no_longer_calls() {
-    let mut shop = Shop::new();
+    let mut shop = Shop::with_known_logs();
     shop.deploy(PAYMENT);
     shop.close(API, PAYMENT_AT);
     shop.lose_db(137, ExitCause::OutOfMemory);
@@ -79,8 +78,9 @@ fn half_of_the_evidence_is_no_problem() {
             shop.deploy(WORKER);
             shop.repeat(5, WORKER, ERROR);
         }),
-        ("no change", |shop| {
+        ("an error long after the traffic has ended", |shop| {
             shop.close(WORKER, DB_AT);
+            shop.pass(300);
             shop.repeat(5, WORKER, ERROR);
         }),
         ("the errors of the old container", |shop| {
@@ -116,7 +116,7 @@ fn half_of_the_evidence_is_no_problem() {
         }),
     ];
     for (what, work) in cases {
-        let mut shop = Shop::new();
+        let mut shop = Shop::with_known_logs();
         work(&mut shop);
         shop.pass(120);
         assert!(!shop.was_critical && shop.lines().is_empty(), "{what}");
@@ -133,7 +133,7 @@ fn it_lasts_until_the_traffic_returns_or_the_errors_cease() {
         |shop| shop.pass(300),
     ];
     for end in ends {
-        let mut shop = Shop::new();
+        let mut shop = Shop::with_known_logs();
         shop.deploy_worker_without_db();
         shop.repeat(20, WORKER, ERROR);
         shop.restart_peers();
@@ -156,7 +156,7 @@ fn errors_that_cease_with_the_visitors_need_a_good_visit_or_a_start_at_either_en
         },
     ];
     for end in ends {
-        let mut shop = Shop::new();
+        let mut shop = Shop::with_known_logs();
         shop.deploy(API);
         shop.close(API, DB_AT);
         shop.repeat(5, API, ERROR);

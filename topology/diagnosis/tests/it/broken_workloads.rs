@@ -102,7 +102,8 @@ fn it_is_a_warning_if_it_is_older_than_the_installation() {
 #[test]
 fn only_the_detector_has_the_output_of_the_health_check() {
     let mut shop = Shop::new();
-    shop.log_of(ADMIN).health_check = vec![Line { text: "sh: 1: zebra: not found".to_owned(), ..Line::default() }];
+    let output = Line { time: shop.now.at.exact(), text: "sh: 1: zebra: not found".to_owned(), ..Line::default() };
+    shop.log_of(ADMIN).health_check = vec![output];
     shop.suffer(ADMIN.container(), Fault::Unhealthy, 20);
     assert_eq!(shop.problem().summary, "shop/admin fails its health check: file not found");
     assert_eq!(shop.quotes(), ["health check: sh: 1: zebra: not found"]);

@@ -21,7 +21,8 @@ use topology::model::metrics::RequestProtocol::{Http, Other, Postgres, Tls};
 use topology::model::signal::{Holder, Signal};
 
 use crate::shop::{
-    ADMIN, API, API_AT, DB, DB_AT, Incident, PAYMENT, PAYMENT_AT, Service, Shop, WEB, WORKER, after, fast, unanswered,
+    ADMIN, API, API_AT, DB, DB_AT, Incident, PAYMENT, PAYMENT_AT, Service, Shop, WEB, WORKER, after, fast, texts,
+    unanswered,
 };
 
 const OUTSIDE_AT: &str = "203.0.113.9:80";

@@ -6,6 +6,7 @@ mod anomalies;
 mod broken_workloads;
 mod causes;
 mod closed_ports;
+mod differences;
 mod lasting_outages;
 mod outages;
 mod quiet_servers;

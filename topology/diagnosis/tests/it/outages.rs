@@ -287,7 +287,8 @@ fn a_scan_of_new_ports_does_not_displace_a_wrong_destination() {
 fn a_peer_that_loses_all_others_doubts_itself() {
     let mut shop = Shop::new();
     shop.lose_host("b");
-    let doubts = |shop: &mut Shop| shop.problems()[0].evidence.iter().any(|line| line.contains("cut off itself"));
+    let doubts =
+        |shop: &mut Shop| shop.problems()[0].differences.iter().any(|line| line.text.contains("cut off itself"));
     assert!(!doubts(&mut shop));
     shop.lose_host("c");
     assert!(doubts(&mut shop));

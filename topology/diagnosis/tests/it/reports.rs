@@ -11,7 +11,7 @@ use topology::{ContainerId, FactKey, Timestamp};
 use crate::shop::{API, DB_AT, Shop, WORKER, fast};
 
 impl Shop {
-    fn report(&self, name: &str) -> WorkloadReport {
+    pub(crate) fn report(&self, name: &str) -> WorkloadReport {
         self.detectors["a"].reports().iter().find(|report| report.subject.name == name).unwrap().clone()
     }
 

@@ -4,7 +4,7 @@ use topology::model::fact::{Direction, ExitCause, Limit};
 use topology::model::metrics::{RequestCounts, RequestProtocol};
 use topology::model::signal::Signal;
 
-use crate::shop::{API, DB, Incident, PAYMENT, PAYMENT_AT, Service, Shop, after, fast, unanswered};
+use crate::shop::{API, DB, Incident, PAYMENT, PAYMENT_AT, Service, Shop, after, fast, texts, unanswered};
 
 impl Shop {
     /// In each round, the server gets four requests, with this many errors and this latency.
@@ -57,8 +57,7 @@ fn errors_soon_after_the_first_requests_do_not_become_the_usual_ones() {
         shop.pass(300);
         assert_eq!(shop.was_critical, is_critical, "{rounds} rounds, {errors} errors");
         if is_critical {
-            let evidence = shop.problem().evidence;
-            assert!(evidence[0].ends_with("usually 0 %"), "{evidence:?}");
+            assert_eq!(texts(&shop.problem().differences)[0], "before, shop/api failed 0 % of the requests to port 80");
         }
     }
 }
@@ -91,7 +90,7 @@ fn replicas_with_different_shares_of_errors_give_one_figure() {
         shop.pass(60);
     }
     let problem = shop.problem();
-    let text = format!("{} {:?}", problem.summary, problem.evidence);
+    let text = format!("{} {:?}", problem.summary, texts(&problem.differences));
     assert_ne!(text.contains("100 %"), text.contains("75 %"), "{text}");
 }
 

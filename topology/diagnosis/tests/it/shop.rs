@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use diagnosis::{Detector, LogDetector, LogReading, Moment, Problem, Severity, diagnose};
+use diagnosis::{Detector, Difference, LogDetector, LogReading, LogRequest, Moment, Problem, Severity, diagnose};
 use logs::Line;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
@@ -105,6 +105,13 @@ impl Shop {
     /// The shop after two good minutes.
     pub(crate) fn new() -> Self {
         Self::start(None)
+    }
+
+    /// Its logs have been silent for so long that a repeated error is a new one.
+    pub(crate) fn with_known_logs() -> Self {
+        let mut shop = Self::new();
+        shop.pass(420);
+        shop
     }
 
     pub(crate) fn of_hosted_service() -> Self {
@@ -214,7 +221,7 @@ impl Shop {
         let container = processes.get(&service.process()).unwrap().container.clone().unwrap();
         let position = self.logs.iter().position(|log| log.container == container).unwrap_or(self.logs.len());
         if position == self.logs.len() {
-            self.logs.push(LogReading { container, lines: Vec::new(), has_start: true, health_check: Vec::new() });
+            self.logs.push(empty_log(container));
         }
         &mut self.logs[position]
     }
@@ -225,9 +232,17 @@ impl Shop {
         self.log_of(service).lines.push(line);
     }
 
+    /// For some minutes, a service logs the same line every 20 seconds.
+    pub(crate) fn repeat(&mut self, minutes: usize, service: Service, text: &str) {
+        for _ in 0..3 * minutes {
+            self.write(service, text);
+            self.pass(20);
+        }
+    }
+
     /// The headlines of the messages that the detectors quote.
     pub(crate) fn quotes(&self) -> Vec<&str> {
-        let messages = self.log_detectors.values().flat_map(LogDetector::quotes).flat_map(|quote| &quote.messages);
+        let messages = self.log_detectors.values().flat_map(LogDetector::quotes).map(|quote| &quote.message);
         messages.map(|message| message.headline.as_str()).collect()
     }
 
@@ -254,9 +269,11 @@ impl Shop {
                     self.signals.iter().filter(|(at, _)| at == host).map(|(_, signal)| signal.clone()).collect();
                 let own = self.own_facts.as_mut().and_then(|all| all.get_mut(*host)).map(ClusterWriter::cluster);
                 let log_detector = self.log_detectors.entry(host).or_default();
-                let is_wanted =
-                    |log: &&LogReading| log_detector.requests().iter().any(|it| it.container == log.container);
-                let logs: Vec<LogReading> = self.logs.iter().filter(is_wanted).cloned().collect();
+                let read = |request: &LogRequest| {
+                    let log = self.logs.iter().find(|log| log.container == request.container).cloned();
+                    log.unwrap_or_else(|| empty_log(request.container.clone()))
+                };
+                let logs: Vec<LogReading> = log_detector.requests().iter().map(read).collect();
                 self.log_readings += log_detector.requests().iter().filter(|it| it.beginning.is_some()).count();
                 let seen = own.as_ref().unwrap_or(&cluster);
                 let interest = detector.round(self.now, seen, &signals, &log_detector.take(self.now, &logs));
@@ -360,6 +377,15 @@ impl Shop {
         self.detectors.values_mut().for_each(|detector| *detector = detector.restarted(stopped_at..self.now.at));
         self.log_detectors.values_mut().for_each(|detector| *detector = detector.restarted());
     }
+}
+
+fn empty_log(container: ContainerId) -> LogReading {
+    LogReading { container, lines: Vec::new(), has_start: true, health_check: Vec::new() }
+}
+
+/// The texts of some differences.
+pub(crate) fn texts(differences: &[Difference]) -> Vec<&str> {
+    differences.iter().map(|difference| difference.text.as_str()).collect()
 }
 
 /// Responses after 2 ms, of which some are errors.

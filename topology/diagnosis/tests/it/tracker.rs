@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use diagnosis::{Basis, Kind, Moment, PathStep, Phase, Problem, Severity, Silences, Tracker};
+use diagnosis::{
+    Basis, Difference, DifferenceKind, Kind, Moment, PathStep, Phase, Problem, Severity, Silences, Tracker,
+};
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{Fact, Host, Monitoring, ProbeStatus, Site, SiteSource, SiteState, SymptomEndpoint};
 use topology::model::graph::FactChange;
@@ -82,10 +84,7 @@ fn effects_that_outlast_their_cause_are_no_second_outage() {
 fn a_guess_during_the_recovery_does_not_replace_a_fault() {
     for subject in ["cache", "db"] {
         let mut peer = Peer::default();
-        assert_eq!(
-            [peer.run(60, &[db()]), peer.run(20, &[problem(subject, Basis::OpaqueEdge, &["api"])])],
-            ["db", "db"]
-        );
+        assert_eq!([peer.run(60, &[db()]), peer.run(20, &[problem(subject, Basis::Log, &["api"])])], ["db", "db"]);
         assert!(peer.tracker.current()[0].impact.starts_with("This is over"));
         assert_eq!(peer.in_hindsight(), "db");
         assert_eq!(peer.tracker.past()[0].basis, Basis::Fault);
@@ -124,7 +123,8 @@ fn a_former_effect_splits_off_at_once_only_with_a_fault_of_its_own() {
     for (basis, want) in [(Basis::Fault, "api db"), (Basis::DeepestImpact, "db, api db")] {
         let mut peer = Peer::default();
         peer.run(60, &[db()]);
-        assert_eq!(peer.run(30, &[problem("db", Basis::Fault, &[]), problem("api", basis, &[])]), want);
+        let api = Problem { class: Kind::Crashed.class(), ..problem("api", basis, &[]) };
+        assert_eq!(peer.run(30, &[problem("db", Basis::Fault, &[]), api]), want);
     }
 }
 
@@ -138,7 +138,7 @@ fn a_better_diagnosis_continues_the_outages_that_it_explains() {
     let mut peer = Peer::default();
     peer.run(
         60,
-        &[Problem { suspects: vec!["db".to_owned(), "api".to_owned()], ..problem("db", Basis::OpaqueEdge, &["api"]) }],
+        &[Problem { suspects: vec!["db".to_owned(), "api".to_owned()], ..problem("db", Basis::Log, &["api"]) }],
     );
     assert_eq!(peer.run(60, &[problem("api", Basis::Fault, &[])]), "api", "a guess gives way to a fault");
     assert_eq!(peer.in_hindsight(), "api");
@@ -181,7 +181,9 @@ fn a_warning_that_becomes_critical_much_later_is_found_by_both_references() {
 
 #[test]
 fn an_ended_outage_keeps_its_best_description_and_is_not_the_start_of_a_later_one() {
-    let with_evidence = Problem { evidence: vec!["it is paused".to_owned()], ..db() };
+    let (subject, text) = ("db".to_owned(), "it is paused".to_owned());
+    let state = Difference { subject, kind: DifferenceKind::State, since: Timestamp(1), text, weight: 1, log: None };
+    let with_evidence = Problem { differences: vec![state], ..db() };
     let mut peer = Peer::default();
     peer.run(10, std::slice::from_ref(&with_evidence));
     peer.run(10, &[db()]);
@@ -226,9 +228,9 @@ fn a_stop_during_the_repair_does_not_replace_the_diagnosis() {
 
 #[test]
 fn a_guess_gives_way_to_an_equally_good_diagnosis_and_is_never_called_over() {
-    for (basis, want) in [(Basis::OpaqueEdge, "api"), (Basis::DeepestImpact, "db")] {
+    for (basis, want) in [(Basis::Log, "api"), (Basis::DeepestImpact, "db")] {
         let mut peer = Peer::default();
-        peer.run(10, &[Problem { suspects: vec!["db".to_owned()], basis: Basis::OpaqueEdge, ..db() }]);
+        peer.run(10, &[Problem { suspects: vec!["db".to_owned()], basis: Basis::Log, ..db() }]);
         assert_eq!(peer.run(10, &[Problem { basis, ..api() }]), want);
         assert!(!peer.tracker.current()[0].impact.contains("is over"));
     }

@@ -43,8 +43,8 @@ fn handshakes(count: u32, requests: u32) -> RequestCounts {
 #[test]
 fn the_code_of_an_error_names_the_cause() {
     let cases: [(RequestProtocol, u32, u32, &[&str]); 4] = [
-        (Mysql, 1045, 20, &["Critical: shop/db refuses the login of shop/api (error 1045)"]),
-        (Mysql, 1064, 20, &["Critical: shop/db fails 100 % of requests (error 1064)"]),
+        (Mysql, 1045, 20, &["Critical: shop/db refuses the login of shop/api (error 1045, access denied)"]),
+        (Mysql, 1064, 20, &["Critical: shop/db fails 100 % of requests (error 1064, syntax error)"]),
         (Mysql, 1062, 20, &[]),
         (
             Redis,
@@ -66,7 +66,10 @@ fn a_server_that_is_read_only_is_the_cause_although_its_readers_succeed() {
     shop.call(WORKER, DB_AT, Mysql, fast(20, 0));
     shop.pass(60);
     shop.call(API, DB_AT, Mysql, errors(Mysql, 1290, 20));
-    assert_eq!(outcome(&mut shop), ["Critical: shop/db is read-only, and refuses writes (error 1290)"]);
+    assert_eq!(
+        outcome(&mut shop),
+        ["Critical: shop/db is read-only, and refuses writes (error 1290, forbidden by a server option)"]
+    );
 }
 
 #[test]
@@ -133,7 +136,7 @@ fn the_long_queries_of_a_batch_job_are_no_problem() {
 #[test]
 fn failed_handshakes_are_a_problem_only_if_they_replace_the_requests() {
     let cases: [(RequestCounts, &[&str]); 2] = [
-        (handshakes(5, 0), &["Critical: shop/db has an expired TLS certificate (TLS alert 45)"]),
+        (handshakes(5, 0), &["Critical: shop/db has an expired TLS certificate (TLS alert 45, certificate expired)"]),
         (handshakes(5, 20), &[]),
     ];
     for (counts, want) in cases {

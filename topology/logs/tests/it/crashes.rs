@@ -4,21 +4,18 @@
 use std::fs;
 use std::path::Path;
 
-use logs::{Excerpt, Line, QuotedMessage, explain};
+use logs::{Excerpt, Line, QuotedMessage};
+use topology::model::fact::MessageKind;
 
-use crate::{at, written};
+use crate::{at, explained, written};
 
 /// A harmless error comes first in these, so the cause is only a later quote.
 const LATER: [&str; 2] = ["pgbouncer-port-in-use", "shell-command-not-found"];
 
 fn last_words(lines: &[Line], exit_seconds: i64) -> Vec<QuotedMessage> {
-    explain(Excerpt {
-        lines,
-        beginning: at(0),
-        has_start: true,
-        now: at(exit_seconds + 2),
-        crash: Some(at(exit_seconds)),
-    })
+    let excerpt = Excerpt { lines, beginning: at(0), now: at(exit_seconds + 2), crash: Some(at(exit_seconds)) };
+    let telling = explained(excerpt, true).into_iter().filter(|it| it.kind <= MessageKind::Error);
+    telling.map(|explanation| explanation.quote).collect()
 }
 
 #[test]

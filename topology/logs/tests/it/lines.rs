@@ -89,7 +89,7 @@ proptest! {
             pieces.iter().flat_map(|piece| splitter.push(piece.len() % 2 == 0, piece.as_bytes())).collect();
         lines.extend(splitter.finish());
         let time = jiff::Timestamp::UNIX_EPOCH;
-        let quotes = logs::explain(logs::Excerpt { lines: &lines, beginning: time, has_start: true, now: time, crash: Some(time) });
-        prop_assert!(quotes.iter().all(|quote| !quote.headline.contains(char::is_control)));
+        let quotes = crate::explained(logs::Excerpt { lines: &lines, beginning: time, now: time, crash: Some(time) }, true);
+        prop_assert!(quotes.iter().all(|quote| !quote.quote.headline.contains(char::is_control)));
     }
 }

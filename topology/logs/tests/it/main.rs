@@ -3,11 +3,11 @@
 
 mod crashes;
 mod lines;
+mod memory;
 mod new_errors;
-mod routine;
 
 use jiff::{SignedDuration, Timestamp};
-use logs::Line;
+use logs::{Excerpt, Explanation, Line, LogMemory, explain};
 
 /// A time in the log of a test.
 fn at(seconds: i64) -> Timestamp {
@@ -22,4 +22,11 @@ fn written(seconds: i64, text: &str) -> Vec<Line> {
         ..Line::default()
     };
     text.lines().zip(0..).map(line).collect()
+}
+
+/// Explains a log whose memory has no other lines.
+fn explained(excerpt: Excerpt<'_>, has_start: bool) -> Vec<Explanation> {
+    let mut memory = LogMemory::default();
+    memory.follow(excerpt.lines, has_start, excerpt.now);
+    explain(excerpt, &memory)
 }

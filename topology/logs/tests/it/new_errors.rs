@@ -1,24 +1,22 @@
 //! Problems of programs that keep running.
 
-use logs::{Excerpt, Line, QuotedMessage, explain};
+use logs::{Excerpt, Explanation, Line, QuotedMessage};
 use topology::model::kind::Kind;
 
-use crate::{at, written};
+use crate::{at, explained, written};
 
 /// The problem begins at 1,000 s, and the log is read 40 s later. `#` in a text becomes its time.
-fn quotes(log: &[(std::ops::Range<i64>, &str)]) -> Vec<QuotedMessage> {
+fn explanations(log: &[(std::ops::Range<i64>, &str)]) -> Vec<Explanation> {
     let repeated = |(times, text): &(std::ops::Range<i64>, &str)| -> Vec<Line> {
         times.clone().flat_map(|time| written(time, &text.replace('#', &time.to_string()))).collect()
     };
     let mut lines: Vec<Line> = log.iter().flat_map(repeated).collect();
     lines.sort_by_key(|line| line.time);
-    explain(Excerpt {
-        lines: &lines,
-        beginning: at(1000),
-        has_start: lines[0].time >= at(1000),
-        now: at(1040),
-        crash: None,
-    })
+    explained(Excerpt { lines: &lines, beginning: at(1000), now: at(1040), crash: None }, lines[0].time >= at(1000))
+}
+
+fn quotes(log: &[(std::ops::Range<i64>, &str)]) -> Vec<QuotedMessage> {
+    explanations(log).into_iter().map(|explanation| explanation.quote).collect()
 }
 
 fn headlines(log: &[(std::ops::Range<i64>, &str)]) -> Vec<String> {
@@ -33,8 +31,9 @@ fn errors_that_are_usual_are_not_quoted_although_their_words_differ() {
         (1010..1040, "INFO job # waits"),
         (1020..1030, "ERROR job # has no price"),
     ];
-    let [quote] = &quotes(&log)[..] else { panic!("{:?}", headlines(&log)) };
-    assert_eq!((&*quote.headline, quote.count, quote.time), ("ERROR job 1020 has no price", 10, at(1020)));
+    let [error, other] = &explanations(&log)[..] else { panic!("{:?}", headlines(&log)) };
+    assert_eq!((&*error.quote.headline, error.count, error.quote.time), ("ERROR job 1020 has no price", 10, at(1020)));
+    assert_eq!(other.quote.headline, "INFO job 1010 waits");
 }
 
 #[test]
@@ -67,14 +66,12 @@ fn structured_lines_give_their_message_and_their_error() {
             "oops: KeyError: 'x'",
             Kind::ProgramError,
         ),
+        (r#"{"level":"error","msg":"no \"price\"","headers":{"Authorization":***]}}"#, r#"no "price""#, Kind::Other),
         (r#"ts=# level=error msg="no \"orders\"" err="i/o timeout""#, r#"no "orders": i/o timeout"#, Kind::TimedOut),
     ];
     for (line, headline, class) in cases {
         let quotes = quotes(&[(1010..1012, line)]);
-        assert_eq!(
-            quotes.iter().map(|it| (&*it.headline, it.class, it.count)).collect::<Vec<_>>(),
-            [(headline, class, 2)]
-        );
+        assert_eq!(quotes.iter().map(|it| (&*it.headline, it.class)).collect::<Vec<_>>(), [(headline, class)]);
     }
 }
 
@@ -85,7 +82,7 @@ fn a_stack_trace_is_one_message_whose_headline_is_the_innermost_exception() {
                  Caused by: java.io.IOException: No space left on device\n\t... 3 more";
     let [quote] = &quotes(&[(1010..1020, trace)])[..] else { panic!("not one message") };
     assert_eq!(quote.headline, "Caused by: java.io.IOException: No space left on device");
-    assert_eq!((quote.class, quote.count, quote.lines.len()), (Kind::DiskFull, 10, 5));
+    assert_eq!((quote.class, quote.lines.len()), (Kind::DiskFull, 5));
 }
 
 #[test]

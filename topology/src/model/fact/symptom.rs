@@ -77,7 +77,7 @@ impl Symptom {
             }
             SymptomKind::Degraded(degraded) => {
                 texts.push(&mut degraded.client);
-                texts.extend(degraded.server.iter_mut().chain(&mut degraded.mirrors).map(|server| &mut server.name));
+                texts.extend(degraded.server.iter_mut().map(|server| &mut server.name));
             }
             SymptomKind::Exhausted { object, .. } | SymptomKind::Filling { object, .. } => texts.push(object),
             SymptomKind::Stalled { other, .. }
@@ -130,8 +130,7 @@ pub enum SymptomKind {
         /// The reason.
         stall: Stall,
     },
-    /// The usual traffic from the subject to a server has changed, right after a change of one of them. The symptom has the time of this
-    /// change. It is a problem only together with [`Self::NewErrors`].
+    /// The usual traffic from the subject to a server has changed, and since then one of them keeps logging a new error.
     TrafficAnomaly {
         /// The server.
         server: SymptomEndpoint,
@@ -139,14 +138,12 @@ pub enum SymptomKind {
         port: u16,
         /// Whether the traffic has ended, has moved, or has only short connections.
         anomaly: Anomaly,
+        /// Whether the error is in the log of the server. Otherwise it is in that of the subject.
+        #[serde(default)]
+        is_error_of_server: bool,
     },
-    /// The subject is at one end of [anomalous](Self::TrafficAnomaly) traffic, and keeps logging a new error. Both symptoms have the same time.
-    NewErrors,
-    /// scope cannot read the responses of the subject, but its log shows that it fails its clients.
-    LoggedFailure {
-        /// Whether a regular message has ceased. Otherwise the log only says that a limit is reached.
-        has_replaced_work: bool,
-    },
+    /// The subject keeps logging a new error, which has taken the place of a regular message.
+    WorkCeased,
     /// A query to PostgreSQL waits for a lock.
     LockWait {
         /// Whether a session is idle in a transaction, and so keeps its locks.
@@ -243,9 +240,6 @@ pub struct Degradation {
     pub has_good_replica: bool,
     /// What has become worse.
     pub worse: Worse,
-    /// A server of the subject whose errors scope cannot see, if the subject fails one request for each request that it sends there.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub mirrors: Option<SymptomEndpoint>,
     /// The code that most of the bad requests have, or the alert of the failed handshakes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ErrorCode>,
@@ -272,7 +266,7 @@ pub enum Worse {
     Rejections(u8, u8),
 }
 
-/// The ways in which the traffic to a server can change after a deployment.
+/// The ways in which the traffic to a server can change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Anomaly {

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Certificate, Change, LogNote, Symptom, SymptomEndpoint};
+use super::{Certificate, Change, LogNote, Shift, Symptom, SymptomEndpoint};
 use crate::model::id::Timestamp;
 use crate::model::text::{self, stable_hash};
 
@@ -32,7 +32,10 @@ pub struct WorkloadReport {
     /// Those of its TLS listeners, the first to end first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificates: Vec<Certificate>,
-    /// The logs of its containers that can explain a current problem.
+    /// What it has begun to do within the last day. The oldest is first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shifts: Vec<Shift>,
+    /// The unusual messages in the logs of its containers. The most telling one is first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub logs: Vec<LogNote>,
 }
@@ -102,6 +105,7 @@ impl WorkloadReport {
             changes: Vec::new(),
             pending: Vec::new(),
             certificates: Vec::new(),
+            shifts: Vec::new(),
             logs: Vec::new(),
         }
     }
@@ -123,6 +127,8 @@ impl WorkloadReport {
         self.pending = self.pending.into_iter().take(Self::PENDING_MAX).map(Symptom::bounded).collect();
         self.certificates.truncate(Certificate::PER_WORKLOAD_MAX);
         self.certificates.iter_mut().for_each(|certificate| text::limit(&mut certificate.name));
+        self.shifts.truncate(Shift::PER_WORKLOAD_MAX);
+        self.shifts.iter_mut().for_each(Shift::limit);
         self.logs.truncate(LogNote::PER_WORKLOAD_MAX);
         text::limit(&mut self.subject.name);
         self.servers.iter_mut().for_each(|dependency| text::limit(&mut dependency.server.name));

@@ -91,7 +91,7 @@ impl ErrorCode {
         WORDS.iter().find(|(letters, ..)| word(letters) == self.number).map(|(_, name, class)| (*name, *class))
     }
 
-    fn sqlstate(self) -> String {
+    pub(super) fn sqlstate(self) -> String {
         let digit = |position| char::from_digit(self.number / 36_u32.pow(position) % 36, 36);
         (0..5).rev().filter_map(digit).collect::<String>().to_uppercase()
     }

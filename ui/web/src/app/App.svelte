@@ -171,7 +171,14 @@
       {/if}
       {#if session.changesOpen}
         {#await import("../features/changes/Changes.svelte") then { default: Changes }}
-          <Changes {session} {covered} nowMs={peerNowMs} onclose={() => closePanel(session)} />
+          <Changes
+            {session}
+            {account}
+            {panes}
+            {covered}
+            nowMs={peerNowMs}
+            onclose={() => closePanel(session)}
+          />
         {:catch}
           <Outdated />
         {/await}

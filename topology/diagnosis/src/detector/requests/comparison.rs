@@ -1,6 +1,6 @@
 //! Measures how much the recent requests of a replica differ from the baseline. The module `evidence` decides whether that is significant.
 
-use topology::model::fact::{SymptomEndpoint, Worse};
+use topology::model::fact::Worse;
 use topology::model::kind::Kind;
 use topology::model::metrics::{ErrorCode, RequestCounts, RequestProtocol};
 
@@ -30,8 +30,6 @@ pub(super) struct Deviation {
     pub(super) worse: Worse,
     /// See [`Degradation::makes_wait`](topology::model::fact::Degradation::makes_wait).
     pub(super) makes_wait: bool,
-    /// See [`Degradation::mirrors`](topology::model::fact::Degradation::mirrors).
-    pub(super) mirrors: Option<SymptomEndpoint>,
     /// See [`Degradation::error`](topology::model::fact::Degradation::error).
     pub(super) error: Option<ErrorCode>,
     /// See [`Degradation::waiting`](topology::model::fact::Degradation::waiting).
@@ -62,8 +60,6 @@ pub(super) struct Comparison<'a> {
     pub(super) of_all_replicas: Period,
     pub(super) usual: &'a Period,
     pub(super) protocol: RequestProtocol,
-    /// The server whose requests the errors of the workload mirror.
-    pub(super) mirrored: Option<&'a SymptomEndpoint>,
 }
 
 impl Comparison<'_> {
@@ -89,7 +85,6 @@ impl Comparison<'_> {
             level,
             worse,
             makes_wait: waiting.is_some() || self.waits() as f64 >= GROSS * self.recent.counts.requests().max(1) as f64,
-            mirrors: self.mirrored.filter(|_| self.impact == Impact::Errors).cloned(),
             error: self.code(),
             waiting,
             deadline_micros: self.deadline().filter(|_| self.impact == Impact::Errors),
@@ -103,11 +98,11 @@ impl Comparison<'_> {
         if has_risen_by(GROSS) {
             return Some(if counts.unanswered > counts.server_errors { self.level_of_waits() } else { Level::Gross });
         }
-        // Few errors are gross if they are all requests that need one server, and notable if they name their cause.
+        // Few errors are notable if they name their cause.
         let have_multiplied = counts.server_errors > 0 && now >= 4.0 * usual;
         // On a quiet server, the evidence counts visits, and one error spoils a visit.
         let spoil_visits = self.usual.per_second(self.usual.counts.requests()) < 1.0 && has_risen_by(NOTABLE);
-        if have_multiplied && (self.mirrored.is_some() || spoil_visits) {
+        if have_multiplied && spoil_visits {
             return Some(Level::Gross);
         }
         let names_cause = self.code().is_some_and(|code| code.class() != Kind::Other);

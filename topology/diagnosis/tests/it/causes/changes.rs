@@ -3,19 +3,23 @@
 use super::*;
 
 #[test]
-fn a_deployment_behind_opaque_edges_is_probably_the_cause() {
+fn a_deployment_behind_opaque_edges_is_a_suspect_until_its_log_confirms_it() {
     let mut shop = busy_shop();
     shop.deploy(PAYMENT);
     shop.hurt_customers();
-    shop.pass(60);
+    shop.pass(46);
     let problem = shop.problem();
-    let summary =
-        "shop/payment is probably broken since it changed from payment:1 to payment:2: shop/web fails 50 % of requests";
+    assert_eq!(problem.summary, "shop/web fails 50 % of requests");
+    assert_eq!(problem.suspects, ["shop/web", "shop/payment"]);
+    assert_eq!(texts(&problem.differences)[0], "shop/payment was replaced: image payment:1 → payment:2");
+
+    shop.repeat(3, PAYMENT, "ERROR no price");
+    let problem = shop.problem();
+    let summary = "shop/payment fails since it changed from payment:1 to payment:2";
     assert_eq!((&*problem.summary, problem.basis, problem.class), (summary, Basis::Change, KindClass::Degraded));
     assert_eq!(problem.path, ["shop/payment", "shop/api", "shop/web"]);
-    assert_eq!(problem.suspects, ["shop/payment", "shop/api", "shop/web"]);
-    assert_eq!(problem.evidence[1..], ["shortly before, shop/payment was replaced: image payment:1 → payment:2"]);
-    assert_eq!((problem.parties.len(), &problem.explains[..]), (1, &["shop/web".to_owned()][..]));
+    let last = problem.steps.last().expect("a path");
+    assert_eq!((&*last.endpoint.name, &*last.impact), ("shop/web", "fails 50 % of requests"));
 
     shop.restart_peers();
     shop.pass(10);
@@ -23,21 +27,15 @@ fn a_deployment_behind_opaque_edges_is_probably_the_cause() {
 }
 
 #[test]
-fn a_problem_has_the_impact_and_the_changes_of_its_path() {
+fn only_the_newest_change_of_a_workload_is_blamed() {
     let mut shop = busy_shop();
-    shop.change(API, |api| api.limits = Some(Default::default()));
-    shop.deploy(ADMIN);
-    shop.pass(200);
-    shop.deploy(PAYMENT);
+    shop.deploy(WEB);
+    shop.pass(40);
+    let id = topology::ContainerId::new("new-web").unwrap();
+    shop.report_change(Holder::Container(id), edit_of("/web.conf"));
     shop.hurt_customers();
     shop.pass(60);
-    let problem = shop.problem();
-    assert_eq!(
-        Vec::from_iter(problem.changes.iter().map(|change| &change.text)),
-        ["shop/payment was replaced: image payment:1 → payment:2", "shop/api was updated: memory limit 48 MB → none"]
-    );
-    let last = problem.steps.last().expect("a path");
-    assert_eq!((&*last.endpoint.name, &*last.impact), ("shop/web", "fails 50 % of requests"));
+    assert_eq!(shop.problem().summary, "shop/web fails 50 % of requests since /web.conf was edited");
 }
 
 #[test]
@@ -80,26 +78,32 @@ fn errors_of_a_rollback_that_have_ended_do_not_explain_the_next_outage() {
 
 #[test]
 fn a_change_explains_only_impact_that_follows_at_once() {
-    check("an old change", &["Critical api failing [web]"], |shop| {
-        shop.deploy(PAYMENT);
-        shop.pass(40);
+    let bases: [(Incident, Basis); 3] = [
+        (|shop| shop.deploy(WEB), Basis::Change),
+        (
+            |shop| {
+                shop.deploy(WEB);
+                shop.pass(40);
+            },
+            Basis::DeepestImpact,
+        ),
+        (
+            |shop| {
+                shop.hurt_customers();
+                shop.pass(30);
+                shop.report_change(Holder::Container(WEB.container().id), edit_of("/web.conf"));
+            },
+            Basis::DeepestImpact,
+        ),
+    ];
+    for (position, (change, basis)) in bases.into_iter().enumerate() {
+        let mut shop = busy_shop();
+        change(&mut shop);
         shop.hurt_customers();
-    });
-    check("a change in reaction to the harm", &["Critical api failing [web]"], |shop| {
-        shop.hurt_customers();
-        shop.pass(30);
-        shop.deploy(PAYMENT);
-    });
-    check("a change behind a healthy edge", &["Critical api failing [web]"], |shop| {
-        shop.deploy(DB);
-        for client in [API, WORKER] {
-            shop.call(client, DB_AT, Postgres, fast(0, 0));
-            shop.open(client, Direction::Outgoing, DB_AT);
-            shop.call(client, DB_AT, Postgres, fast(4, 0));
-        }
-        shop.hurt_customers();
-    });
-    check("a deployment causes errors of its database", &["Critical api failing [web worker]"], |shop| {
+        shop.pass(60);
+        assert_eq!(shop.problem().basis, basis, "case {position}");
+    }
+    check("a deployment need not cause the errors of its database", &["Critical db failing [api worker]"], |shop| {
         shop.deploy(API);
         shop.call(API, DB_AT, Postgres, fast(4, 4));
         shop.call(WORKER, DB_AT, Postgres, fast(4, 4));
@@ -140,7 +144,7 @@ fn a_deployment_that_starts_slowly_still_explains_its_first_requests() {
     shop.pass(60);
     let problem = shop.problem();
     assert_eq!(problem.summary, "shop/web fails 50 % of requests since it changed from web:1 to web:2");
-    assert_eq!(problem.evidence[1..], ["1 min before, shop/web was replaced: image web:1 → web:2"]);
+    assert_eq!(texts(&problem.differences)[0], "shop/web was replaced: image web:1 → web:2");
     assert_eq!(problem.suspects, [""; 0]);
 }
 
@@ -157,7 +161,7 @@ fn a_deployment_that_has_worked_for_a_while_does_not_explain_its_errors() {
 }
 
 #[test]
-fn rejections_are_critical_only_after_a_change_and_in_place_of_successes() {
+fn rejections_of_one_client_are_critical_only_after_a_change_and_in_place_of_successes() {
     // Whether it has changed, its responses in a round, and the rejections among them.
     let cases = [
         (true, (8, 7), "Critical admin rejecting []"),
@@ -174,6 +178,30 @@ fn rejections_are_critical_only_after_a_change_and_in_place_of_successes() {
         shop.serve_outside(ADMIN, RequestCounts { client_errors, ..fast(responses, 0) });
         shop.pass(70);
         assert_eq!(shop.lines().concat(), want);
+    }
+}
+
+#[test]
+fn rejections_are_an_outage_for_several_clients_or_through_a_proxy_whoever_has_changed() {
+    let rejected = || RequestCounts { client_errors: 7, ..fast(8, 0) };
+    let cases: [(&str, &[Service], bool, bool); 4] = [
+        ("one client with an expired token", &[WORKER], false, false),
+        ("one client that is a proxy", &[WEB], false, false),
+        ("two clients", &[WEB, WORKER], false, true),
+        ("through a proxy", &[WEB], true, true),
+    ];
+    for (what, clients, passes_them_on, is_outage) in cases {
+        let mut shop = Shop::new();
+        shop.open(WORKER, Direction::Outgoing, API_AT);
+        shop.serve_outside(WEB, fast(8, 0));
+        clients.iter().for_each(|client| shop.call(*client, API_AT, Http, fast(8, 0)));
+        shop.pass(80);
+        clients.iter().for_each(|client| shop.call(*client, API_AT, Http, rejected()));
+        if passes_them_on {
+            shop.serve_outside(WEB, rejected());
+        }
+        shop.pass(70);
+        assert_eq!((&*shop.problem().subject, shop.was_critical), ("shop/api", is_outage), "{what}");
     }
 }
 
@@ -198,8 +226,8 @@ fn a_deployment_explains_its_outage_for_days_and_is_forgotten_after_the_repair()
 }
 
 #[test]
-fn an_edit_counts_for_some_minutes_and_again_with_the_next_start() {
-    for (seconds, restarts, is_blamed) in [(120, false, true), (1200, false, false), (1200, true, true)] {
+fn an_edit_counts_at_once_and_again_with_the_next_start() {
+    for (seconds, restarts, is_blamed) in [(10, false, true), (120, false, false), (1200, true, true)] {
         let mut shop = busy_shop();
         shop.report_change(Holder::Container(WEB.container().id), edit_of("/web.conf"));
         shop.pass(seconds);
@@ -212,12 +240,13 @@ fn an_edit_counts_for_some_minutes_and_again_with_the_next_start() {
 }
 
 #[test]
-fn a_flood_of_requests_explains_a_slow_server() {
+fn a_flood_of_requests_is_among_the_differences_of_a_slow_server() {
     let mut shop = busy_shop();
     shop.see_api();
     shop.serve_outside(WEB, after(400, 3000));
     shop.pass(60);
-    assert!(shop.problem().summary.contains("since requests from outside spiked"), "{:?}", shop.problem());
+    let problem = shop.problem();
+    assert!(texts(&problem.differences)[0].contains("requests from outside spiked"), "{problem:?}");
 }
 
 #[test]
@@ -234,8 +263,8 @@ fn a_namesake_from_another_project_is_a_change_of_its_client() {
 }
 
 #[test]
-fn an_old_edit_explains_nothing_if_several_workloads_mount_the_file() {
-    for (mounting, basis) in [(&[WEB][..], Basis::Change), (&[WEB, ADMIN], Basis::OpaqueEdge)] {
+fn the_edit_of_a_file_that_several_workloads_mount_is_one_line_and_gets_no_blame() {
+    for (mounting, basis) in [(&[WEB][..], Basis::Change), (&[WEB, API], Basis::DeepestImpact)] {
         let mut shop = busy_shop();
         let at = Some(shop.now.at);
         for service in mounting {
@@ -245,9 +274,32 @@ fn an_old_edit_explains_nothing_if_several_workloads_mount_the_file() {
             shop.pass(2);
             shop.signals.pop();
         }
-        shop.pass(120);
         shop.hurt_customers();
         shop.pass(60);
-        assert_eq!(shop.problem().basis, basis);
+        let problem = shop.problem();
+        let edits = texts(&problem.differences).into_iter().filter(|text| text.contains("/etc/shop.yml"));
+        assert_eq!((problem.basis, edits.count()), (basis, 1), "{problem:#?}");
+    }
+}
+
+#[test]
+fn a_firewall_explains_lost_connections_but_no_crash() {
+    let cases: [(Incident, &str); 2] = [
+        (|shop| shop.fail(WORKER, [DB_AT; 2], Failure::TimedOut), "a"),
+        (
+            |shop| {
+                shop.exit(DB, 139, ExitCause::Unknown);
+                shop.fail(WORKER, [DB_AT; 2], Failure::Refused);
+            },
+            "shop/db",
+        ),
+    ];
+    for (incident, subject) in cases {
+        let mut shop = Shop::new();
+        shop.report_change(Holder::Host, ChangeDetail::ForwardedPacketsDropped);
+        shop.pass(120);
+        incident(&mut shop);
+        shop.pass(60);
+        assert_eq!(shop.problem().subject, subject);
     }
 }

@@ -70,7 +70,7 @@ fn the_network_is_suspected_if_only_the_clients_on_one_host_fail() {
     [API, WORKER].into_iter().for_each(|client| shop.fail(client, [PAYMENT_AT; 2], Failure::TimedOut));
     shop.pass(60);
     assert_eq!(shop.lines(), ["Critical the network from a to b network-failed [api worker]"]);
-    assert_eq!(shop.problem().evidence.last().unwrap(), "shop/payment still serves shop/local");
+    assert!(texts(&shop.problem().differences).contains(&"shop/payment still serves shop/local"));
 }
 
 #[test]

@@ -178,7 +178,7 @@ fn a_hosted_service_follows_dependencies_to_other_hosts() {
     shop.deploy(PAYMENT);
     shop.hurt_customers();
     shop.pass(60);
-    assert_eq!(shop.problem().path, ["shop/payment", "shop/api", "shop/web"]);
+    assert_eq!(shop.problem().suspects, ["shop/web", "shop/payment"]);
 }
 
 #[test]
@@ -190,7 +190,7 @@ fn an_old_warning_does_not_explain_new_impact() {
     shop.pass(400);
     shop.hurt_customers();
     shop.pass(60);
-    assert_eq!(shop.lines(), ["Critical api failing [web]"]);
+    assert_eq!(shop.lines(), ["Critical web failing []"]);
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Logs that explain a problem.
 
+use diagnosis::new_errors;
 use topology::model::fact::ExitCause;
 use topology::model::kind::Kind;
 
@@ -11,13 +12,15 @@ fn fail_in_front_of_opaque_servers(logs: &[(Service, &str)]) -> Shop {
     shop.open(API, Direction::Outgoing, ADMIN_AT);
     shop.see_api();
     shop.fail_api();
-    logs.iter().for_each(|(service, text)| shop.write(*service, text));
-    shop.pass(60);
+    for _ in 0..6 {
+        logs.iter().for_each(|(service, text)| shop.write(*service, text));
+        shop.pass(10);
+    }
     shop
 }
 
 #[test]
-fn a_log_is_read_only_a_few_times_and_opens_no_problem() {
+fn a_log_opens_no_problem_and_is_read_far_back_only_a_few_times() {
     let mut shop = busy_shop();
     shop.write(DB, "FATAL out of memory");
     shop.pass(120);
@@ -35,18 +38,13 @@ fn the_facts_have_the_class_of_the_last_words_and_only_the_detector_has_their_te
     shop.pass(60);
     let problem = shop.problem();
     assert_eq!(problem.summary, "shop/db crashed with exit code 1: invalid configuration");
-    let [log] = &problem.logs[..] else { panic!("{problem:?}") };
-    assert_eq!((&*log.name, log.class), ("shop/db", Kind::InvalidConfiguration));
+    let mut logs = problem.differences.iter().filter_map(|difference| difference.log.as_ref());
+    let log = logs.next().unwrap();
     let detector = &shop.detectors["a"];
     assert!(!format!("{problem:?} {:?}", Vec::from_iter(detector.facts())).contains("zebra"));
-    let quote = shop.log_detectors["a"]
-        .quotes()
-        .iter()
-        .find(|quote| quote.is_called(log.container.as_str(), log.quote))
-        .unwrap();
-    let mut with_role = problem.clone();
-    with_role.add_quotes(log, &quote.messages);
-    assert_eq!(with_role.summary, "shop/db crashed with exit code 1: unknown option \"zebra\"");
+    let mut quotes = shop.log_detectors["a"].quotes().iter();
+    let quote = quotes.find(|quote| quote.is_called(log.container.as_str(), log.quote)).unwrap();
+    assert_eq!((&*quote.message.gist, quote.message.class), ("unknown option \"zebra\"", Kind::InvalidConfiguration));
 }
 
 #[test]
@@ -54,32 +52,62 @@ fn a_new_error_decides_between_suspects() {
     let effect = (API, "ERROR the request to a server has timed out");
     let cases: [(&[_], _); 5] = [
         (&[effect], ("shop/api", Basis::DeepestImpact)),
-        (&[effect, (ADMIN, "ERROR no price")], ("shop/admin", Basis::OpaqueEdge)),
-        (&[effect, (PAYMENT, "ERROR no price")], ("shop/payment", Basis::OpaqueEdge)),
+        (&[effect, (ADMIN, "ERROR no price")], ("shop/admin", Basis::Log)),
+        (&[effect, (PAYMENT, "ERROR no price")], ("shop/payment", Basis::Log)),
         (&[(ADMIN, "ERROR no price"), (PAYMENT, "ERROR no price")], ("shop/api", Basis::DeepestImpact)),
-        (&[(API, "TypeError: price is not a function")], ("shop/api", Basis::OpaqueEdge)),
+        (&[(API, "TypeError: price is not a function")], ("shop/api", Basis::DeepestImpact)),
     ];
     for (logs, want) in cases {
         let problem = fail_in_front_of_opaque_servers(logs).problem();
         assert_eq!((&*problem.subject, problem.basis), want, "{problem:#?}");
-        assert_eq!(problem.logs.len(), logs.len(), "{problem:#?}");
+        let quoted = problem.differences.iter().filter(|difference| difference.log.is_some());
+        assert_eq!(quoted.count(), logs.len(), "{problem:#?}");
     }
 }
 
 #[test]
-fn the_log_of_a_server_shows_an_outage_only_if_its_responses_have_no_status() {
-    for (protocol, want) in [(Other, &["Critical payment failing-in-log [api]"][..]), (Http, &[])] {
+fn a_new_error_is_announced_while_it_goes_on_and_is_no_problem() {
+    let mut shop = busy_shop();
+    let announced = |shop: &mut Shop| texts(&new_errors(&shop.writer.cluster())).concat();
+    shop.repeat(5, WORKER, "ERROR no price");
+    assert_eq!(announced(&mut shop), "shop/worker keeps logging a new error, at least 10 times");
+    assert_eq!(shop.lines(), [""; 0]);
+
+    shop.deploy(WORKER);
+    shop.restart_peers();
+    shop.repeat(1, WORKER, "ERROR no price");
+    assert_ne!(announced(&mut shop), "", "after a deployment and a restart of the peer");
+    shop.pass(150);
+    assert_eq!(announced(&mut shop), "");
+}
+
+#[test]
+fn a_new_error_in_place_of_the_usual_work_is_an_outage_of_any_workload() {
+    let cases: [(&str, Incident); 3] = [
+        ("a worker", |_| {}),
+        ("a web server", |shop| shop.serve_outside(WORKER, fast(1, 0))),
+        ("after a deployment", |shop| shop.deploy(WORKER)),
+    ];
+    for (what, prepare) in cases {
         let mut shop = Shop::new();
-        shop.count(PAYMENT, Direction::Incoming, None, protocol, fast(1, 0));
-        for text in [["payment accepted"; 10], ["ERROR cannot load the key"; 10]].concat() {
-            shop.write(PAYMENT, text);
-            shop.pass(20);
-        }
-        assert_eq!(shop.lines(), want);
-        assert_eq!(shop.quotes(), vec!["ERROR cannot load the key"; want.len()]);
-        shop.write(PAYMENT, "payment accepted");
-        shop.pass(30);
-        assert_eq!(shop.lines(), [""; 0]);
+        shop.repeat(11, WORKER, "INFO job done");
+        prepare(&mut shop);
+        shop.repeat(3, WORKER, "ERROR cannot load the key");
+        assert_eq!(shop.lines(), ["Critical worker failing-in-log []"], "{what}");
+        assert!(shop.quotes().contains(&"ERROR cannot load the key"));
+        shop.repeat(1, WORKER, "INFO job done");
+        assert_eq!(shop.lines(), [""; 0], "{what}");
+    }
+}
+
+#[test]
+fn a_failing_health_check_is_critical_at_once_with_a_new_error() {
+    for (text, severity) in [("INFO job done", Severity::Warning), ("ERROR no price", Severity::Critical)] {
+        let mut shop = Shop::with_known_logs();
+        shop.repeat(3, ADMIN, text);
+        shop.change(ADMIN, |admin| admin.health = Some(ContainerHealth::Unhealthy));
+        shop.pass(20);
+        assert_eq!(shop.problem().severity, severity);
     }
 }
 
@@ -98,9 +126,11 @@ fn an_outage_in_a_log_lasts_if_another_workload_gets_the_blame_or_an_alert_match
             }
             shop.write(API, if visit < 10 { "order accepted" } else { "ERROR cannot store the order" });
             shop.pass(20);
-            let is_reported =
-                shop.problems().iter().any(|it| it.summary.contains("shop/api probably fails its clients"));
-            assert!(is_reported || visit < 15, "at visit {visit}: {:?}", shop.lines());
+            let is_reported = shop
+                .problems()
+                .iter()
+                .any(|it| it.summary.contains("shop/api logs a new error instead of its usual work"));
+            assert!(is_reported || visit < 17, "at visit {visit}: {:?}", shop.lines());
         }
     }
 }

@@ -26,7 +26,7 @@ fn workloads_that_fail_together_are_one_problem_of_what_they_share() {
         shop.pass(80);
         for site in SITES.into_iter().take(count) {
             shop.serve_outside(site, fast(8, 4));
-            shop.write(site, error);
+            (0..3).for_each(|_| shop.write(site, error));
         }
         shop.pass(60);
         assert_eq!(Vec::from_iter(shop.problems().into_iter().map(|it| it.subject)).join(" "), want);

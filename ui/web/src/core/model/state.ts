@@ -3,7 +3,7 @@ import { stateOf } from "./collections";
 import { clockOffset } from "../protocol/clock";
 import type { Mesh } from "../protocol/mesh";
 import type { NodeDetail } from "../protocol/node-details";
-import { NO_PROBLEMS, type Problem, type Silence } from "../protocol/problems";
+import { NO_PROBLEMS, type Difference, type Problem, type Silence } from "../protocol/problems";
 import type { NodeSummary, Peer, Probe, Topology } from "../protocol/protocol";
 import type { Diff } from "../protocol/live";
 import type { EdgeDetail } from "../protocol/edge-details";
@@ -52,6 +52,8 @@ export interface State {
   silences: readonly Silence[];
   /** What scope should see but does not, as sentences without a final dot. */
   unknowns: readonly string[];
+  /** The new errors that go on in the logs, the newest first. */
+  newErrors: readonly Difference[];
   view: View;
   link: LinkState;
   search: SearchState;
@@ -89,6 +91,7 @@ export type Action =
       problems: readonly Problem[];
       silences: readonly Silence[];
       unknowns: readonly string[];
+      newErrors: readonly Difference[];
       isCurrent: boolean;
     }
   | { type: "view"; view: View }
@@ -118,6 +121,7 @@ export const INITIAL: State = {
   areProblemsCurrent: false,
   silences: [],
   unknowns: [],
+  newErrors: [],
   view: EMPTY_VIEW,
   search: NO_SEARCH,
   link: { status: "connecting" },
@@ -154,6 +158,7 @@ export function reduce(state: State, action: Action): State {
         areProblemsCurrent: action.isCurrent,
         silences: action.silences,
         unknowns: action.unknowns,
+        newErrors: action.newErrors,
       };
     case "view":
       return withFilter(state, show(state, action.view));

@@ -35,11 +35,10 @@ export interface Silence {
   reason: string;
 }
 
-/** A log with messages that probably explain a problem. Its host gives them only to a reader with the role `logs`. */
+/** A message of a log. Its host gives it only to a reader with the role `logs`. */
 export interface QuotedLog extends SymptomEndpoint {
-  /** Identifies the messages on their host. */
+  /** Identifies the message on its host. */
   quote: number;
-  count: number;
 }
 
 /** One name on the way from the cause to the outermost client. */
@@ -54,6 +53,14 @@ export interface ProblemEvent {
   text: string;
 }
 
+/** Something about a workload or a host that is not as it was before. */
+export interface Difference extends ProblemEvent {
+  subject: string;
+  /** `change`, `log`, `traffic`, `usage` or `state`. */
+  kind: string;
+  log: QuotedLog | null;
+}
+
 export interface Problem {
   id: string;
   reference: string;
@@ -63,13 +70,11 @@ export interface Problem {
   /** The state of the subject, such as `ended`: `ended`, `restarting`, `not-running`, `degraded` or `other`. */
   kindClass: string;
   subject: string;
-  /** The cause, and the effect if it is known. Both are sentences without a final dot. */
+  /** What is wrong, and the effect if it is known. Both are sentences without a final dot. */
   summary: string;
-  /** The beginning of a summary that ends with the line from the first log. Empty if no log says why. */
-  beforeQuote: string;
   impact: string;
-  evidence: string[];
-  logs: QuotedLog[];
+  /** The most telling one is first. */
+  differences: Difference[];
   /** The names that can be the cause, beginning with the subject. Empty if scope is sure. */
   suspects: string[];
   affected: string[];
@@ -78,8 +83,6 @@ export interface Problem {
   /** The other names whose symptoms belong to it. */
   explains: string[];
   steps: PathStep[];
-  /** The changes on its path. The one nearest to its beginning is first. */
-  changes: ProblemEvent[];
   notifiedMs: number | null;
   /** By the peer's clock. */
   sinceMs: number;
@@ -113,10 +116,21 @@ function parseStep(raw: unknown): PathStep | null {
   return endpoint && { ...endpoint, impact: shownText(f?.impact) };
 }
 
-const parseChange = withId("text", (f: Fields<"ProblemChange">): ProblemEvent => ({
-  atMs: timestamp(f.at) ?? 0,
-  text: shownText(f.text),
-}));
+export const parseDifference = withId("text", (f: Fields<"Difference">): Difference => {
+  const [subject, log] = [shownText(f.subject), fields<"QuotedLog">(f.log)];
+  return {
+    subject,
+    kind: text(f.kind),
+    atMs: timestamp(f.since) ?? 0,
+    text: shownText(f.text),
+    log: log && {
+      name: subject,
+      host: text(log.host),
+      container: text(log.container),
+      quote: number(log.quote),
+    },
+  };
+});
 
 function parseEdge(raw: unknown): FailingEdge | null {
   const f = fields<"ProblemEdge">(raw);
@@ -137,14 +151,6 @@ const parseSilence = withId("subject", (f: Fields<"Silence">): Silence => ({
   reason: shownText(f.reason),
 }));
 
-const parseLog = withId("name", (f: Fields<"QuotedLog">): QuotedLog => ({
-  name: shownText(f.name),
-  host: text(f.host),
-  container: text(f.container),
-  quote: number(f.quote),
-  count: number(f.count),
-}));
-
 const parseOne = withId("id", (f: Fields<"Problem">, id): Problem => ({
   id,
   reference: text(f.reference) || id,
@@ -153,16 +159,13 @@ const parseOne = withId("id", (f: Fields<"Problem">, id): Problem => ({
   kindClass: text(f.class),
   subject: shownText(f.subject),
   summary: shownText(f.summary),
-  beforeQuote: shownText(f.beforeQuote),
   impact: shownText(f.impact),
-  evidence: list(f.evidence, shownText),
-  logs: list(f.logs, parseLog),
+  differences: list(f.differences, parseDifference),
   suspects: list(f.suspects, shownText),
   affected: list(f.affected, shownText),
   sites: list(f.sites, shownText),
   explains: list(f.explains, shownText),
   steps: list(f.steps, parseStep),
-  changes: list(f.changes, parseChange),
   notifiedMs: timestamp(f.notified),
   sinceMs: timestamp(f.since) ?? 0,
   untilMs: timestamp(f.until),
@@ -184,6 +187,10 @@ export function parseSilences(raw: unknown): readonly Silence[] {
 
 export function parseUnknowns(raw: unknown): readonly string[] {
   return list(fields<"Problems">(raw)?.unknowns, shownText);
+}
+
+export function parseNewErrors(raw: unknown): readonly Difference[] {
+  return list(fields<"Problems">(raw)?.newErrors, parseDifference);
 }
 
 /** The subject of the problems of the first container in a response of `api/containers`, or an empty text. */

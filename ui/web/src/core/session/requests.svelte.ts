@@ -18,7 +18,7 @@ import { parseEdge } from "../protocol/edge-details";
 import { parseMesh } from "../protocol/mesh";
 import { parseDetail } from "../protocol/node-details";
 import { LiveNodes, type Diff } from "../protocol/live";
-import { parseProblems, parseSilences, parseUnknowns } from "../protocol/problems";
+import { parseNewErrors, parseProblems, parseSilences, parseUnknowns } from "../protocol/problems";
 import { parsePeer, parseProbes, parseTopologies } from "../protocol/protocol";
 import { parseProblem, parseResult, parseSearchFields, type SearchField } from "../protocol/search";
 import { SeriesTracker } from "../overview/series";
@@ -219,6 +219,7 @@ export class Requests {
         problems: parseProblems(body),
         silences: parseSilences(body),
         unknowns: parseUnknowns(body),
+        newErrors: parseNewErrors(body),
         isCurrent,
       });
     };

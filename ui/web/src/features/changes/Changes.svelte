@@ -1,5 +1,7 @@
 <script lang="ts">
   import { untrack } from "svelte";
+  import type { Account } from "../account/account.svelte";
+  import type { Panes } from "../control/panes.svelte";
   import type { Session } from "../../core/session/session";
   import ChangesPanel from "./ChangesPanel.svelte";
   import { Inquiry } from "./inquiry.svelte";
@@ -8,13 +10,15 @@
 
   interface Props {
     session: Session;
+    account: Account;
+    panes: Panes;
     /** The current time by the peer's clock. */
     nowMs: number;
     /** Width in pixels that the details panel covers at the right. */
     covered: number;
     onclose: () => void;
   }
-  let { session, nowMs, covered, onclose }: Props = $props();
+  let { session, account, panes, nowMs, covered, onclose }: Props = $props();
 
   // This component sends the query of the open tab, and marks its response on the map.
   const { topologyId } = $derived(session.state.view);
@@ -38,4 +42,4 @@
   });
 </script>
 
-<ChangesPanel {session} {tab} {period} {changes} {nowMs} {covered} {onclose} />
+<ChangesPanel {session} {account} {panes} {tab} {period} {changes} {nowMs} {covered} {onclose} />

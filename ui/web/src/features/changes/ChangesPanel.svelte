@@ -1,10 +1,14 @@
 <script lang="ts">
   import { onMount } from "svelte";
+  import type { Account } from "../account/account.svelte";
+  import type { Panes } from "../control/panes.svelte";
   import type { Session } from "../../core/session/session";
   import { strings } from "../../core/strings";
   import { viewStrings } from "../../core/view-strings";
   import IconButton from "../../core/kit/IconButton.svelte";
   import SegmentedControl from "../../core/kit/SegmentedControl.svelte";
+  import { formatMoment } from "../../core/times";
+  import DifferenceLines from "../problems/DifferenceLines.svelte";
   import ChangeList from "./ChangeList.svelte";
   import DestinationList from "./DestinationList.svelte";
   import type { Inquiry } from "./inquiry.svelte";
@@ -13,6 +17,8 @@
 
   interface Props {
     session: Session;
+    account: Account;
+    panes: Panes;
     tab: Tab;
     period: Period;
     /** The query of the open tab. */
@@ -23,11 +29,13 @@
     covered: number;
     onclose: () => void;
   }
-  let { session, tab, period, changes, nowMs, covered, onclose }: Props = $props();
+  let { session, account, panes, tab, period, changes, nowMs, covered, onclose }: Props = $props();
 
   const periods = $derived(
     QUERIES[tab].periods.map((value) => ({ value, label: changeStrings.periods[value] })),
   );
+
+  const differences = $derived(changes.report?.differences ?? []);
 
   const buttonOf = (one: Tab): HTMLElement | null => document.getElementById(`changes-tab-${one}`);
 
@@ -89,6 +97,16 @@
       aria-labelledby="changes-tab-{tab}"
     >
       {#if tab === "changes"}
+        {#if differences.length > 0}
+          <h3>{changeStrings.differences}</h3>
+          <DifferenceLines
+            {session}
+            {account}
+            {panes}
+            {differences}
+            when={(atMs) => formatMoment(atMs, nowMs)}
+          />
+        {/if}
         <ChangeList {session} {period} {nowMs} inquiry={changes} />
       {:else}
         <DestinationList {session} {period} {nowMs} inquiry={changes} />
@@ -145,6 +163,13 @@
     display: flex;
     align-items: center;
     gap: 8px;
+  }
+
+  h3 {
+    margin: 0;
+    padding-block: 10px 6px;
+    font-size: inherit;
+    font-weight: 550;
   }
 
   .body {

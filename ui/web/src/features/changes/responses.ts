@@ -9,10 +9,13 @@ import {
   wholeNumber,
   type Fields,
 } from "../../core/protocol/parse";
+import { parseDifference, type Difference } from "../../core/protocol/problems";
 
 /** What all hosts have responded to one query. All times are by the peer's clock. */
 export interface Report {
   timeMs: number;
+  /** Between the period and the time before it. The most telling one is first. */
+  differences: Difference[];
   rows: Change[];
   /** Number of further rows that did not fit into the response. */
   omitted: number;
@@ -72,6 +75,7 @@ export function parseChanges(raw: unknown): Report {
   const f = fields<"QueryResponse">(raw) ?? {};
   return {
     timeMs: timestamp(f.time) ?? 0,
+    differences: list(f.differences, parseDifference),
     rows: list(f.changes, fields<"Located_Change">).map(parseChange),
     omitted: wholeNumber(f.omitted),
     knownSinceMs: timestamp(f.knownSince),

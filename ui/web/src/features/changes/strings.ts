@@ -65,6 +65,7 @@ export const changeStrings = {
   changesSummary: (rows: number, period: Period): string =>
     `${plural(rows, "change", "changes")} in ${last(period)}`,
   changesEmpty: (period: Period): string => `No change was seen in ${last(period)}`,
+  differences: "Most different from the time before",
   changesHelp:
     "Each host records when containers are created, replaced, updated, stopped or unhealthy, when it loses another host, when ports open or close, and when two programs connect for the first time. An image is unused when its last container was removed. In a terminal: `scope changes --since 1h`",
   kinds: {

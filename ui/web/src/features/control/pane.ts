@@ -15,7 +15,7 @@ export interface Pane {
 
 /** Where a log shows a problem. */
 export interface ProblemPlace {
-  /** Finds all its workloads. */
+  /** Finds all its workloads. Empty for a message that belongs to no problem. */
   reference: string;
   /** The time of the quoted line, or the beginning of the problem, in RFC 3339. */
   time: string;

@@ -1,4 +1,4 @@
-<!-- The open, silenced and past problems, what is unknown, and the silences. -->
+<!-- The open, silenced and past problems, new errors in logs, what is unknown, and the silences. -->
 <script lang="ts">
   import type { Account } from "../account/account.svelte";
   import { formatMoment } from "../../core/times";
@@ -7,20 +7,23 @@
   import SilenceLine from "../settings/SilenceLine.svelte";
   import { settingStrings } from "../settings/strings";
   import type { Problem } from "../../core/protocol/problems";
+  import type { Panes } from "../control/panes.svelte";
+  import DifferenceLines from "../problems/DifferenceLines.svelte";
   import ProblemSentence from "../problems/ProblemSentence.svelte";
   import { problemStrings } from "../problems/strings";
 
   interface Props {
     session: Session;
     account: Account;
+    panes: Panes;
     problems: readonly Problem[];
     /** Since when the peer has looked for problems without a pause. */
     watchedMs: number | null;
     nowMs: number;
   }
-  let { session, account, problems, watchedMs, nowMs }: Props = $props();
+  let { session, account, panes, problems, watchedMs, nowMs }: Props = $props();
 
-  const { silences, unknowns } = $derived(session.state);
+  const { silences, unknowns, newErrors } = $derived(session.state);
   const open = $derived(problems.filter(({ untilMs }) => untilMs === null));
   const past = $derived(
     problems.filter(({ untilMs }) => untilMs !== null).sort((a, b) => b.sinceMs - a.sinceMs),
@@ -65,6 +68,18 @@
   problemStrings.silencedTitle,
   open.filter(({ silence }) => silence),
 )}
+{#if newErrors.length > 0}
+  <section aria-label={problemStrings.newErrors}>
+    <h3>{problemStrings.newErrors}</h3>
+    <DifferenceLines
+      {session}
+      {account}
+      {panes}
+      differences={newErrors}
+      when={(atMs) => formatMoment(atMs, nowMs)}
+    />
+  </section>
+{/if}
 {#if silences.length > 0}
   <section aria-label={problemStrings.silences}>
     <h3>{problemStrings.silences}</h3>

@@ -6,17 +6,16 @@
   import { parseOverview } from "../history/overview";
   import { formatMoment, MINUTE_MS, rfc3339 } from "../../core/times";
   import { notice } from "../../core/kit/notice.svelte";
-  import Prose from "../../core/kit/Prose.svelte";
   import { pathUrl, request } from "../../core/net/api";
   import ProblemSettings from "../settings/ProblemSettings.svelte";
-  import LogQuote from "../problems/LogQuote.svelte";
+  import DifferenceLines from "../problems/DifferenceLines.svelte";
   import type { Quote } from "../problems/logs";
   import ProblemActions from "../problems/ProblemActions.svelte";
   import type { Problem } from "../../core/protocol/problems";
   import { problemStrings } from "../problems/strings";
   import ProblemCharts from "./ProblemCharts.svelte";
   import ProblemPath from "./ProblemPath.svelte";
-  import { evidenceOf, markdownOf, timelineOf } from "./report";
+  import { differencesOf, markdownOf, timelineOf } from "./report";
 
   interface Props {
     context: CommandContext;
@@ -32,13 +31,12 @@
   const { sinceMs, untilMs } = $derived(problem);
   const hasEnded = $derived(untilMs !== null);
   const hasRecovered = $derived(hasEnded && problem.endNote === "");
-  const evidence = $derived(evidenceOf(problem));
+  const differences = $derived(differencesOf(problem));
   /** A moment at which the map shows the problem. Its beginning is dated back, so it is too early. Empty for the present. */
   const moment = $derived(
     untilMs === null ? "" : rfc3339(problem.notifiedMs ?? sinceMs + 0.8 * (untilMs - sinceMs)),
   );
-  const quotes: Record<string, Quote> = $state({});
-  const gist = $derived(problem.beforeQuote && quotes[problem.logs[0]?.name ?? ""]?.messages[0]?.gist);
+  let quotes = $state.raw<Record<string, Quote>>({});
 
   /** The history can begin after the problem. Only the peer knows its first and its last moment. */
   async function compare(): Promise<void> {
@@ -60,12 +58,12 @@
   }
 </script>
 
-{#snippet lines(title: string, all: readonly string[])}
+{#snippet names(title: string, all: readonly string[])}
   {#if all.length > 0}
-    <h3>{title}</h3>
-    <ul class="lines">
-      {#each all as line, i (i)}<li><Prose text={line} /></li>{/each}
-    </ul>
+    <section aria-label={title}>
+      <h3>{title}</h3>
+      <p>{all.join(", ")}</p>
+    </section>
   {/if}
 {/snippet}
 
@@ -75,7 +73,7 @@
     <b class="pill severity">{problemStrings.severity(problem)}</b>
     <span class="minor">{problemStrings.when(problem, nowMs)}</span>
   </p>
-  <h2 id="problem-summary">{gist ? `${problem.beforeQuote}: ${gist}` : problem.summary}</h2>
+  <h2 id="problem-summary">{problem.summary}</h2>
   {#if problem.impact}<p class="impact">{problem.impact}.</p>{/if}
   <div class="row actions not-on-screens">
     {#if !hasEnded}
@@ -95,35 +93,24 @@
   {#if problem.steps.length > 1}<ProblemPath {problem} />{/if}
   <div class="columns">
     <div>
-      {#each problem.logs as log (log.name)}
-        <section aria-label={problemStrings.log(log.name)}>
-          <h3>{problemStrings.log(log.name)}</h3>
-          <LogQuote
-            {session}
-            {account}
-            {panes}
-            {problem}
-            {log}
-            onread={(quote) => (quotes[log.name] = quote)}
-          />
-        </section>
-      {/each}
-      <section aria-label={problemStrings.whatChanged}>
-        <h3>{problemStrings.whatChanged}</h3>
-        {#each problem.changes as { atMs, text }, i (i)}
-          <p>{text} <span class="minor">· {problemStrings.distance(atMs - sinceMs)}</span></p>
-        {:else}
-          <p>{problemStrings.noChanges(problem)}</p>
-        {/each}
+      {@render names(problemStrings.suspects, problem.suspects.length > 1 ? problem.suspects : [])}
+      <section aria-label={problemStrings.differences}>
+        <h3>{problemStrings.differences}</h3>
+        <DifferenceLines
+          {session}
+          {account}
+          {panes}
+          {differences}
+          when={(atMs) => problemStrings.distance(atMs - sinceMs)}
+          reference={problem.reference}
+          bind:quotes
+        />
+        {#if differences.length === 0}<p>{problemStrings.noDifferences}</p>{/if}
         {#if session.hasPast}
           <button type="button" class="button compare" onclick={compare}>{problemStrings.compare}</button>
         {/if}
       </section>
-      <section aria-label={problemStrings.evidence}>
-        {@render lines(problemStrings.evidence, evidence.length > 0 ? evidence : [problem.summary])}
-        {@render lines(problemStrings.suspects, problem.suspects.slice(1))}
-        {@render lines(problemStrings.affected, [problem.affected.join(", ")].filter(Boolean))}
-      </section>
+      {@render names(problemStrings.affected, problem.affected)}
     </div>
     <div>
       <section aria-label={problemStrings.timeline}>
@@ -190,15 +177,6 @@
     display: grid;
     grid-template-columns: repeat(auto-fit, minmax(min(100%, 420px), 1fr));
     gap: 0 14px;
-  }
-
-  section p + p,
-  .lines li + li {
-    margin-block-start: 4px;
-  }
-
-  .lines + h3 {
-    margin-block-start: 14px;
   }
 
   ol {

@@ -5,7 +5,7 @@
 
   let { problem }: { problem: Problem } = $props();
 
-  const cause = $derived(problem.suspects.length > 0 ? problemStrings.probableCause : problemStrings.cause);
+  const cause = $derived(problem.suspects.length > 0 ? problemStrings.suspect : problemStrings.cause);
 </script>
 
 <section aria-label={problemStrings.path}>

@@ -34,7 +34,7 @@
   ] as const;
   const EVER = { since: "2000-01-01T00:00:00Z" };
 
-  const { session, account } = $derived(context);
+  const { session, account, panes } = $derived(context);
   const reference = $derived(session.openProblem);
   /** `null` until the peer has responded. */
   let problems = $state.raw<readonly Problem[] | null>(null);
@@ -78,7 +78,7 @@
     {:else if reference === ALL_ALERTS}
       <AlertList writer={{ session, account }} {nowMs} />
     {:else if reference === ALL_PROBLEMS && problems}
-      <ProblemList {session} {account} {problems} {watchedMs} {nowMs} />
+      <ProblemList {session} {account} {panes} {problems} {watchedMs} {nowMs} />
       {#if notifyAdvice}<section class="minor"><Prose text={notifyAdvice} /></section>{/if}
     {:else if problem}
       <ProblemPage {context} {problem} {nowMs} />

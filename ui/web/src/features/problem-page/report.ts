@@ -1,19 +1,18 @@
 /** Builds the timeline of a problem, and its report in Markdown for a post-mortem. */
-import { HOUR_MS, rfc3339 } from "../../core/times";
-import type { Quote } from "../problems/logs";
-import type { Problem, ProblemEvent } from "../../core/protocol/problems";
+import { rfc3339 } from "../../core/times";
+import { keyOf, type Quote } from "../problems/logs";
+import type { Difference, Problem, ProblemEvent } from "../../core/protocol/problems";
 import { problemStrings } from "../problems/strings";
 
 export interface TimelineEvent extends ProblemEvent {
   kind: "change" | "symptom" | "notification" | "end";
 }
 
-/** The oldest event is first. Of the changes before the problem, it has only the nearest one, if that is recent. */
-export function timelineOf({ changes, sinceMs, notifiedMs, untilMs, endNote }: Problem): TimelineEvent[] {
-  const before = changes.find(({ atMs }) => atMs <= sinceMs && atMs > sinceMs - HOUR_MS);
-  const events: TimelineEvent[] = changes
-    .filter((change) => change === before || change.atMs > sinceMs)
-    .map((change) => ({ ...change, kind: "change" }));
+/** The oldest event is first. */
+export function timelineOf({ differences, sinceMs, notifiedMs, untilMs, endNote }: Problem): TimelineEvent[] {
+  const events: TimelineEvent[] = differences
+    .filter(({ kind }) => kind === "change")
+    .map(({ atMs, text }) => ({ atMs, text, kind: "change" }));
   events.push({ kind: "symptom", atMs: sinceMs, text: problemStrings.firstSymptom });
   if (notifiedMs !== null)
     events.push({ kind: "notification", atMs: notifiedMs, text: problemStrings.notified });
@@ -22,11 +21,11 @@ export function timelineOf({ changes, sinceMs, notifiedMs, untilMs, endNote }: P
 }
 
 /** The advice to remove a lost host applies only while its problem lasts. */
-export function evidenceOf({ evidence, untilMs }: Problem): string[] {
-  return untilMs === null ? evidence : evidence.filter((line) => !line.includes("`scope host rm "));
+export function differencesOf({ differences, untilMs }: Problem): Difference[] {
+  return differences.filter(({ text }) => untilMs === null || !text.includes("`scope host rm "));
 }
 
-/** `quotes` has the lines that the reader may see, by the name of their log. Times are in UTC. */
+/** `quotes` has the lines that the reader may see, by their `keyOf`. Times are in UTC. */
 export function markdownOf(problem: Problem, quotes: Readonly<Record<string, Quote>>, link: string): string {
   const dated = ({ atMs, text }: ProblemEvent): string => `${rfc3339(atMs)}: ${text}`;
   const section = (title: string, lines: readonly string[]): string =>
@@ -37,17 +36,14 @@ export function markdownOf(problem: Problem, quotes: Readonly<Record<string, Quo
       items.map((item) => `- ${escaped(item)}`),
     );
   const { sinceMs, untilMs } = problem;
-  // Further messages are usually effects of the best one. A count of 0 stands for a last line that need not be an error.
-  const logs = problem.logs
-    .filter(({ count }) => count > 0)
-    .map(({ name }) => {
-      const messages = quotes[name]?.messages.slice(0, 1) ?? [];
-      const lines = messages.flatMap(({ headline, lines }) => [headline, ...lines]);
-      return section(
-        problemStrings.log(name),
-        lines.map((line) => line.replace(/^/gm, "    ")),
-      );
-    });
+  const differences = differencesOf(problem).map((difference) => {
+    const message = difference.log && quotes[keyOf(difference.log)]?.message;
+    const lines = message ? ["", message.headline, ...message.lines, ""] : [];
+    return [
+      `- ${escaped(dated(difference))}`,
+      ...lines.map((line) => line && line.replace(/^/gm, "      ")),
+    ].join("\n");
+  });
   const parts = [
     `# ${problemStrings.severity(problem)}: ${escaped(problem.summary)}`,
     problem.impact && `${escaped(problem.impact)}.`,
@@ -57,10 +53,8 @@ export function markdownOf(problem: Problem, quotes: Readonly<Record<string, Quo
       problem.steps.map(({ name, impact }) => `${name} ${impact}`.trim()),
     ),
     listed(problemStrings.timeline, timelineOf(problem).map(dated)),
-    listed(problemStrings.whatChanged, problem.changes.map(dated)),
-    ...logs,
-    listed(problemStrings.evidence, evidenceOf(problem)),
-    listed(problemStrings.suspects, problem.suspects.slice(1)),
+    listed(problemStrings.suspects, problem.suspects.length > 1 ? problem.suspects : []),
+    section(problemStrings.differences, differences),
     listed(problemStrings.affected, problem.affected),
     `<${link}>\n`,
   ];

@@ -62,10 +62,10 @@
 
   /** Opens the log at the quoted line, or else at the beginning of the problem. */
   async function openLogs(subject: Target): Promise<void> {
-    const log = problem.logs.find(({ name }) => name === problem.subject);
+    const log = problem.differences.find(({ subject, log }) => log && subject === problem.subject)?.log;
     const target = (log && containerOf(log, session, account)) ?? subject;
     const { reference, sinceMs } = problem;
-    const quoted = log && (await readQuote(log)).messages[0];
+    const quoted = log && (await readQuote(log)).message;
     panes.open({
       action: "logs",
       target,

@@ -1,4 +1,4 @@
-<!-- The row above the map: the worst problem that is not silenced, or else what is unknown, or that all is well. -->
+<!-- The row above the map: the worst problem that is not silenced, or else what is unknown, a new error in a log, or that all is well. -->
 <script lang="ts">
   import type { Account } from "../account/account.svelte";
   import type { Panes } from "../control/panes.svelte";
@@ -19,9 +19,11 @@
   let { session, account, panes, nowMs }: Props = $props();
 
   const liveHosts = $derived(session.state.probes?.filter(({ stale }) => !stale).length ?? 0);
-  const { problems, silences, unknowns } = $derived(session.state);
+  const { problems, silences, unknowns, newErrors } = $derived(session.state);
   const worst = $derived(problems.find(({ silence }) => !silence) ?? problems[0]);
   const isUrgent = $derived(worst?.isCritical && !worst.silence);
+
+  const doubts = $derived([...unknowns, ...newErrors.map(({ text }) => text)]);
 
   const openList = (): void => session.go.openProblem(ALL_PROBLEMS);
 </script>
@@ -55,14 +57,17 @@
       {@render silenceButton(true)}
     </div>
   </section>
-{:else if unknowns.length > 0}
+{:else if doubts.length > 0}
   <section class="problem-row" aria-label={problemStrings.health}>
     <button type="button" class="sentence" onclick={openList}>
       <Icon name="warn" />
-      <span class="text"><b>{problemStrings.notAllKnown}.</b> {unknowns[0]}.</span>
+      <span class="text"
+        ><b>{unknowns.length > 0 ? problemStrings.notAllKnown : problemStrings.noOutage}.</b>
+        {doubts[0]}.</span
+      >
     </button>
     <div class="more">
-      {#if unknowns.length > 1}{@render listButton(problemStrings.more(unknowns.length - 1), false)}{/if}
+      {#if doubts.length > 1}{@render listButton(problemStrings.more(doubts.length - 1), false)}{/if}
       {@render silenceButton(true)}
     </div>
   </section>

@@ -1,4 +1,4 @@
-/** Fetches the log messages that a problem quotes. */
+/** Fetches the log message that a difference refers to. */
 import { pathUrl, request } from "../../core/net/api";
 import { list, shownText, text, withId, type Fields } from "../../core/protocol/parse";
 import type { QuotedLog } from "../../core/protocol/problems";
@@ -14,8 +14,8 @@ export interface QuotedMessage {
 }
 
 export interface Quote {
-  /** The best one is first. Empty if the host has not given them. */
-  messages: QuotedMessage[];
+  /** `null` if the host has not given it. */
+  message: QuotedMessage | null;
   /** Why not, in the words of the peer. They say how to log in. */
   refusal: string;
 }
@@ -27,11 +27,16 @@ const parseMessage = withId("headline", (f: Fields<"QuotedMessage">): QuotedMess
   lines: list(f.lines, shownText),
 }));
 
-/** Fetches the messages from their host, with the rights of the reader. */
+/** Fetches the message from its host, with the rights of the reader. */
 export async function readQuote({ host, container, quote }: QuotedLog): Promise<Quote> {
   const path = ["api", "hosts", host, "containers", container, "quotes", quote].map(encodeURIComponent);
   const outcome = await request("GET", pathUrl(document.baseURI, path.join("/")));
   return outcome.ok
-    ? { messages: list(outcome.body, parseMessage), refusal: "" }
-    : { messages: [], refusal: outcome.message };
+    ? { message: parseMessage(outcome.body), refusal: "" }
+    : { message: null, refusal: outcome.message };
+}
+
+/** Identifies a message among those of all hosts. */
+export function keyOf({ host, container, quote }: QuotedLog): string {
+  return [host, container, quote].join();
 }

@@ -37,7 +37,7 @@
     ...(workload?.project
       ? [{ name: `${workload.project}/`, label: paneStrings.logProject(workload.project) }]
       : []),
-    ...(problem ? [{ name: problem.reference, label: paneStrings.logProblem }] : []),
+    ...(problem?.reference ? [{ name: problem.reference, label: paneStrings.logProblem }] : []),
   ]);
   const name = $derived(
     groups.find(({ name }) => name === viewer.group)?.label ??

@@ -1,0 +1,55 @@
+//! A difference between two periods: one line of the evidence for a problem, or for "something feels wrong since ten".
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::model::rfc3339;
+use crate::{ContainerId, HostId, Timestamp};
+
+/// Something about a workload or a host that is not as it was before.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Difference {
+    /// The name of the workload, the host, or the server outside the cluster.
+    pub subject: String,
+    /// What it is about.
+    pub kind: DifferenceKind,
+    /// When it was first seen.
+    #[serde(with = "rfc3339")]
+    pub since: Timestamp,
+    /// One sentence without a final dot, with the values before and after: `shop/db was updated: memory limit 256 MB → 48 MB`. It has no
+    /// text from a log.
+    pub text: String,
+    /// How telling it is, in comparison with the other differences of its list.
+    pub weight: u16,
+    /// The message that it is about. Its host gives it to callers with the role `logs`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub log: Option<QuotedLog>,
+}
+
+/// The kinds of a [`Difference`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum DifferenceKind {
+    /// A deployment, new settings, an edited file, or a container or a job that has started or ended.
+    Change,
+    /// A log message that is new or much more frequent.
+    Log,
+    /// Connections or requests that appear, end, fail, or have other status codes.
+    Traffic,
+    /// CPU, memory or disk IO that has left its range.
+    Usage,
+    /// A state such as a crash, or a limit that is reached. Also stands for the kinds of later versions.
+    #[serde(other)]
+    State,
+}
+
+/// A message of a log. It is at `/api/hosts/{host}/containers/{container}/quotes/{quote}`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct QuotedLog {
+    /// The peer ID of its host.
+    pub host: HostId,
+    /// The container, which can have been removed since.
+    pub container: ContainerId,
+    /// Identifies the message.
+    pub quote: u64,
+}
