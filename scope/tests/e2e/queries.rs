@@ -44,7 +44,7 @@ fn a_peer_responds_to_queries_about_the_history_of_all_hosts() {
         });
         peer.api().wait_view("containers", |view| view.has(&["web", "db"]));
     }
-    wait_for_tables(alpha);
+    wait_for_tables(alpha, 2, WARM_UP_SECONDS);
     // The command also prints recent changes, so it does not matter when it has connected.
     let follow = |name: &str, flags: &[&str]| {
         let log = Log::create(name);
@@ -98,8 +98,9 @@ fn changes_keep_the_causes_that_docker_reports() {
     let host = lab.host("alpha");
     let docker = Dockerd::start(&host);
     let peer = Peer::launch(&host, &[]);
-    // The containers in Docker's first list are no changes.
+    // Containers that are older than the table are no changes.
     peer.api().wait_source("docker", &["ok"]);
+    wait_for_tables(&host, 1, 1);
     let on_request = |then: &str| format!("until busybox rm /go; do sleep 1; done 2>/dev/null; {then}");
     docker.run("crashing", &["--restart=always"], &["sh", "-c", &on_request("exit 3")]);
     docker.run("job", &["--rm"], &["sh", "-c", &on_request("exit 4")]);
@@ -140,14 +141,15 @@ fn run_service(docker: &Dockerd, name: &str, options: &[&str], port: u16) {
     docker.run_server(name, &[&own, options].concat(), port);
 }
 
-/// Waits until the tables of both hosts respond, and take further connections as new.
-fn wait_for_tables(host: &Host) {
-    wait_for("the tables of both hosts", || {
+/// Waits until the tables of this many hosts respond, and reach back some seconds.
+fn wait_for_tables(host: &Host, hosts: u32, seconds: i64) {
+    wait_for("the tables of all hosts", || {
         let response: Value =
             serde_json::from_str(&ask(host, "changes", &["--json"]).rows).map_err(|error| error.to_string())?;
         let second = |field: &str| Some(response[field].as_str()?.parse::<jiff::Timestamp>().ok()?.as_second());
-        let age = second("time").zip(second("knownSince")).map(|(now, since)| now - since);
-        ensure(response["hosts"] == 2 && age >= Some(WARM_UP_SECONDS), || response.to_string())
+        let known_since = second("knownSince").filter(|second| *second > 0);
+        let age = second("time").zip(known_since).map(|(now, since)| now - since);
+        ensure(response["hosts"] == hosts && age >= Some(seconds), || response.to_string())
     });
 }
 
