@@ -38,7 +38,7 @@ const RETURNED_MIN: u32 = 10;
 /// A shorter time before a problem shows only the frequent messages of a log.
 const BASELINE_MIN: SignedDuration = SignedDuration::from_secs(20);
 
-/// What is usual in the log of one replica. It has hashes of words, and no text.
+/// The baseline of one replica's log: its message templates and their rates. It stores hashes of words, and no text.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct LogMemory {
     /// The newest template is last.

@@ -54,7 +54,7 @@ pub(super) struct Comparison<'g> {
 }
 
 impl Period {
-    /// How much a line counts for this period, from 0 to 1.
+    /// The factor for the weight of a line, from 0 to 1. It falls with the distance of the line from this period.
     fn share_of(&self, line: &Line<'_>) -> f64 {
         let at = line.difference.since;
         let since = match self {

@@ -146,7 +146,7 @@ impl LogDetector {
         &self.quotes.all
     }
 
-    /// What is usual in each log, so that the peer can save it.
+    /// The baselines of all logs, so that the peer can save them.
     #[must_use]
     pub fn followed(&self) -> &FollowedLogs {
         &self.followed

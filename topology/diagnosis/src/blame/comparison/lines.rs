@@ -48,7 +48,7 @@ impl<'g> Line<'g> {
         Self::new(subject, DifferenceKind::Traffic, since, text, EFFECT)
     }
 
-    /// What it adds to a headline. `None` if it only repeats a part of it.
+    /// This line without the part that the headline already says. `None` if nothing is left.
     pub(super) fn below(&self, headline: &str) -> Option<Self> {
         if !self.gist.iter().chain([&self.difference.text]).any(|words| headline.contains(words)) {
             return Some(self.clone());

@@ -24,7 +24,7 @@ const REPLICAS_MAX: usize = 4;
 const PAUSE_PER_SILENCE: u32 = 4;
 const PAUSE_BURSTS_MAX: u32 = 18;
 
-/// What is usual in the logs of a host. It has no text.
+/// The baselines of the logs of one host. They contain no log text.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct FollowedLogs {
     /// By the name of the workload, followed by that of the container in its pod.

@@ -143,7 +143,7 @@ struct Schedule {
     crash: Option<Timestamp>,
 }
 
-/// What an inquiry wants to know from a reading.
+/// A log that was requested for a problem, and has not been read yet.
 #[derive(Debug)]
 pub(super) struct AwaitedLog {
     pub(super) workload: String,
