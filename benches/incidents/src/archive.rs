@@ -49,10 +49,10 @@ impl Archive {
         }
         let health_check = if request.is_unhealthy { log.health_check.clone() } else { Vec::new() };
         Some(LogReading {
-            container: log.container.clone(),
             lines,
             has_start: (log.has_start || skipped > 0) && unread.is_empty(),
             health_check,
+            ..LogReading::empty(log.container.clone())
         })
     }
 

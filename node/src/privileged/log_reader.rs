@@ -43,12 +43,13 @@ impl LogReader {
     pub(super) fn start(&mut self, request: LogRequest) {
         let controls = self.controls.clone();
         self.running.spawn(async move {
-            let container = request.container.clone();
-            let mut reading = LogReading { container, lines: Vec::new(), has_start: false, health_check: Vec::new() };
+            let mut reading = LogReading::empty(request.container.clone());
             let result = timeout(DEADLINE, read(&*controls, &request, &mut reading)).await;
             if !matches!(result, Ok(Ok(()))) {
                 debug!(container = %request.container, ?result, "cannot read the whole log for the diagnosis");
             }
+            let is_fault = matches!(result, Err(_) | Ok(Err(ControlError::Unavailable(_) | ControlError::Failed(_))));
+            reading.has_failed = is_fault && reading.lines.is_empty();
             reading
         });
     }

@@ -69,7 +69,6 @@ fn evaluate_logs(wanted: &Wanted) {
     detector.plan(NOW, &Timing::REAL, &graph, &wanted.logs);
     assert!(detector.requests().iter().all(|LogRequest { container, .. }| *container == id));
     let line = logs::Line { time: NOW.at.exact(), text: "ERROR secret".to_owned(), ..logs::Line::default() };
-    let findings = detector
-        .take(NOW, &[LogReading { container: id, lines: vec![line], has_start: true, health_check: Vec::new() }]);
+    let findings = detector.take(NOW, &[LogReading { lines: vec![line], has_start: true, ..LogReading::empty(id) }]);
     assert!(!format!("{findings:?}").contains("secret"));
 }

@@ -1,5 +1,7 @@
 //! Lists the blind spots: what scope should see, but does not. An empty list of problems means that all is well only if there are none.
 
+use std::collections::BTreeSet;
+
 use topology::Cluster;
 use topology::cluster::HostEntry;
 use topology::model::fact::SiteState;
@@ -32,6 +34,13 @@ fn of_host(host: &HostEntry) -> Vec<String> {
         0 => {}
         1 => all.push(format!("The source {} of {name} has stopped working", listed(&graph.status.stopped))),
         _ => all.push(format!("The sources {} of {name} have stopped working", listed(&graph.status.stopped))),
+    }
+    let unreadable = graph.workloads.values().filter(|report| report.has_unreadable_log);
+    let workloads = BTreeSet::from_iter(unreadable.map(|report| &report.subject.name));
+    match workloads.len() {
+        0 => {}
+        1 => all.push(format!("The log of {} cannot be read on {name}", listed(workloads))),
+        _ => all.push(format!("The logs of {} cannot be read on {name}", listed(workloads))),
     }
     let pending = graph.checked_sites().filter(|site| site.state == SiteState::Pending);
     all.extend(pending.map(|site| format!("{} has failed its last check from {name}", site.url)));

@@ -342,6 +342,7 @@ fn workload_report() -> WorkloadReport {
     WorkloadReport {
         certificates: vec![certificate()],
         logs: vec![log_note()],
+        has_unreadable_log: true,
         shifts: shifts(),
         subject: endpoint("shop/api"),
         servers: states.map(dependency).into(),

@@ -39,6 +39,8 @@ pub struct LogFindings {
     notes: Vec<(String, LogNote)>,
     /// The workloads in which an error has replaced a regular message, each with the time of this error.
     ceased: Vec<(SymptomEndpoint, Timestamp)>,
+    /// The workloads with a log that cannot be read at present.
+    unreadable: Vec<SymptomEndpoint>,
     pub(super) is_full: bool,
 }
 
@@ -80,11 +82,22 @@ pub struct LogReading {
     pub container: ContainerId,
     /// See [`Excerpt::lines`].
     pub lines: Vec<Line>,
-    /// Whether no line is missing between [`LogRequest::since`] and the first one. A reading that has failed has neither this nor lines.
+    /// Whether no line is missing between [`LogRequest::since`] and the first one. A log that cannot be read has neither this nor lines.
     pub has_start: bool,
+    /// Whether the runtime has failed or has not responded. False if it keeps no log of this container.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_failed: bool,
     /// The output of the last health check, if it has failed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub health_check: Vec<Line>,
+}
+
+impl LogReading {
+    /// A reading that shows nothing about the log.
+    #[must_use]
+    pub fn empty(container: ContainerId) -> Self {
+        Self { container, lines: Vec::new(), has_start: false, has_failed: false, health_check: Vec::new() }
+    }
 }
 
 /// Decides which logs to read, and keeps their unusual messages.
@@ -136,6 +149,7 @@ impl LogDetector {
         LogFindings {
             notes: self.quotes.notes(now.at, |workload| self.inquiries.beginning_of(workload)),
             ceased: self.followed.ceased_work(),
+            unreadable: self.followed.unreadable(),
             is_full: self.followed.is_full(),
         }
     }
@@ -185,6 +199,9 @@ impl LogFindings {
         for (name, note) in self.notes.iter().cloned() {
             let host = Some(round.host.graph.peer.clone());
             reports.of(&SymptomEndpoint { name, host, container: Some(note.container.clone()) }).logs.push(note);
+        }
+        for subject in &self.unreadable {
+            reports.of(subject).has_unreadable_log = true;
         }
     }
 }

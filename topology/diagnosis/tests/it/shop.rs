@@ -380,7 +380,7 @@ impl Shop {
 }
 
 fn empty_log(container: ContainerId) -> LogReading {
-    LogReading { container, lines: Vec::new(), has_start: true, health_check: Vec::new() }
+    LogReading { has_start: true, ..LogReading::empty(container) }
 }
 
 /// The texts of some differences.

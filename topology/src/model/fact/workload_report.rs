@@ -38,6 +38,9 @@ pub struct WorkloadReport {
     /// The unusual messages in the logs of its containers. The most telling one is first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub logs: Vec<LogNote>,
+    /// Whether the runtime fails to deliver the log of one of its containers, so that new errors would be missed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_unreadable_log: bool,
 }
 
 /// One port of a server that a workload uses.
@@ -107,6 +110,7 @@ impl WorkloadReport {
             certificates: Vec::new(),
             shifts: Vec::new(),
             logs: Vec::new(),
+            has_unreadable_log: false,
         }
     }
 

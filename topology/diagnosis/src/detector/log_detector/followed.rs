@@ -24,6 +24,9 @@ const REPLICAS_MAX: usize = 4;
 const PAUSE_PER_SILENCE: u32 = 4;
 const PAUSE_BURSTS_MAX: u32 = 18;
 
+/// A log is unreadable after this many failed readings in a row. Fewer fail while a runtime restarts.
+const FAILURES_MIN: u32 = 3;
+
 /// The baselines of the logs of one host. They contain no log text.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct FollowedLogs {
@@ -45,6 +48,9 @@ struct Log {
     /// The uptime of the last request.
     #[serde(skip)]
     requested_at: Option<Duration>,
+    /// The number of readings that have failed in a row.
+    #[serde(default)]
+    failures: u32,
 }
 
 impl FollowedLogs {
@@ -78,6 +84,7 @@ impl FollowedLogs {
     /// Returns the name of the workload and its memory, if the reading has worked and is of a followed log.
     pub(super) fn take(&mut self, now: Moment, reading: &LogReading) -> Option<(&str, &LogMemory)> {
         let log = self.all.values_mut().flatten().find(|log| log.container == reading.container)?;
+        log.failures = if reading.has_failed { log.failures.saturating_add(1) } else { 0 };
         if reading.lines.is_empty() && !reading.has_start {
             return None;
         }
@@ -105,26 +112,36 @@ impl FollowedLogs {
 
     /// The new messages that go on, each as the name of its workload and its first time.
     pub(super) fn lasting_messages(&self) -> HashSet<(&str, jiff::Timestamp)> {
-        self.lasting().map(|(subject, message)| (subject.name.as_str(), message.since)).collect()
+        let readable = self.lasting().filter(|(log, _)| !log.is_unreadable());
+        readable.map(|(log, message)| (log.subject.name.as_str(), message.since)).collect()
     }
 
-    /// The workloads in which an error has replaced a regular message, each with the time of the first such error.
+    /// The workloads in which an error has replaced a regular message, each with the time of the first such error. Only a reading
+    /// can show that the work has returned.
     pub(super) fn ceased_work(&self) -> Vec<(SymptomEndpoint, Timestamp)> {
         let mut first = BTreeMap::new();
-        for (subject, error) in self.lasting().filter(|(_, message)| message.has_replaced_work) {
-            let since = first.entry(subject).or_insert(error.since);
+        for (log, error) in self.lasting().filter(|(_, message)| message.has_replaced_work) {
+            let since = first.entry(&log.subject).or_insert(error.since);
             *since = error.since.min(*since);
         }
         first.into_iter().map(|(subject, since)| (subject.clone(), since.into())).collect()
     }
 
-    pub(super) fn is_full(&self) -> bool {
-        self.all.values().flatten().filter(|log| log.ended_at.is_none()).count() >= LOGS_MAX
+    /// The workloads with a log that cannot be read at present.
+    pub(super) fn unreadable(&self) -> Vec<SymptomEndpoint> {
+        self.running().filter(|log| log.is_unreadable()).map(|log| log.subject.clone()).collect()
     }
 
-    fn lasting(&self) -> impl Iterator<Item = (&SymptomEndpoint, NewMessage<'_>)> {
-        let running = self.all.values().flatten().filter(|log| log.ended_at.is_none());
-        let messages = running.flat_map(|log| log.memory.new_messages().map(|message| (&log.subject, message)));
+    pub(super) fn is_full(&self) -> bool {
+        self.running().count() >= LOGS_MAX
+    }
+
+    fn running(&self) -> impl Iterator<Item = &Log> {
+        self.all.values().flatten().filter(|log| log.ended_at.is_none())
+    }
+
+    fn lasting(&self) -> impl Iterator<Item = (&Log, NewMessage<'_>)> {
+        let messages = self.running().flat_map(|log| log.memory.new_messages().map(move |message| (log, message)));
         messages.filter(|(_, message)| message.goes_on)
     }
 
@@ -165,7 +182,8 @@ impl FollowedLogs {
             None => logs.first().map(|log| log.memory.for_other_replica()).unwrap_or_default(),
         };
         if self.make_room() {
-            let log = Log { subject, container: container.id.clone(), ended_at: None, memory, requested_at: None };
+            let container = container.id.clone();
+            let log = Log { subject, container, ended_at: None, memory, requested_at: None, failures: 0 };
             self.all.entry(key).or_default().push(log);
         }
     }
@@ -182,13 +200,17 @@ impl FollowedLogs {
 }
 
 impl Log {
+    fn is_unreadable(&self) -> bool {
+        self.failures >= FAILURES_MIN
+    }
+
     /// The time since its last reading, divided by the pause that it should have. It is due at 1.
     fn urgency(&self, now: Moment, timing: &Timing) -> f64 {
         let Some(requested_at) = self.requested_at else { return f64::MAX };
         let waited = now.since(requested_at);
         let last_line = self.memory.last_line().map(Timestamp::from).unwrap_or_default();
         let silence = Duration::from_secs(last_line.seconds_until(now.at)).saturating_sub(waited);
-        let pause = match self.memory.has_open_error() {
+        let pause = match self.failures > 0 || self.memory.has_open_error() {
             true => timing.burst,
             false => (silence / PAUSE_PER_SILENCE).clamp(2 * timing.burst, PAUSE_BURSTS_MAX * timing.burst),
         };

@@ -1,6 +1,6 @@
 //! Logs that explain a problem.
 
-use diagnosis::new_errors;
+use diagnosis::{LogReading, new_errors, unknowns};
 use topology::model::fact::ExitCause;
 use topology::model::kind::Kind;
 
@@ -79,6 +79,26 @@ fn a_new_error_is_announced_while_it_goes_on_and_is_no_problem() {
     assert_ne!(announced(&mut shop), "", "after a deployment and a restart of the peer");
     shop.pass(150);
     assert_eq!(announced(&mut shop), "");
+}
+
+#[test]
+fn a_log_that_fails_to_be_read_is_an_unknown_and_claims_no_error() {
+    let mut shop = busy_shop();
+    let banner = |shop: &mut Shop| {
+        let cluster = shop.writer.cluster();
+        [texts(&new_errors(&cluster)).concat(), unknowns(&cluster).concat()]
+    };
+    // The runtime keeps no log of this container.
+    *shop.log_of(ADMIN) = LogReading::empty(ADMIN.container().id);
+    shop.repeat(5, WORKER, "ERROR no price");
+    let failed = LogReading { has_failed: true, ..LogReading::empty(WORKER.container().id) };
+    let log = std::mem::replace(shop.log_of(WORKER), failed);
+    shop.pass(60);
+    assert_eq!(banner(&mut shop), ["", "The log of shop/worker cannot be read on a"]);
+
+    *shop.log_of(WORKER) = log;
+    shop.repeat(1, WORKER, "ERROR no price");
+    assert_eq!(banner(&mut shop), ["shop/worker keeps logging a new error, at least 10 times", ""]);
 }
 
 #[test]
