@@ -271,7 +271,7 @@ impl Shop {
                 let log_detector = self.log_detectors.entry(host).or_default();
                 let read = |request: &LogRequest| {
                     let log = self.logs.iter().find(|log| log.container == request.container).cloned();
-                    log.unwrap_or_else(|| empty_log(request.container.clone()))
+                    log.map_or_else(|| empty_log(request.container.clone()), |log| requested_part(log, request))
                 };
                 let logs: Vec<LogReading> = log_detector.requests().iter().map(read).collect();
                 self.log_readings += log_detector.requests().iter().filter(|it| it.beginning.is_some()).count();
@@ -381,6 +381,17 @@ impl Shop {
 
 fn empty_log(container: ContainerId) -> LogReading {
     LogReading { has_start: true, ..LogReading::empty(container) }
+}
+
+/// A problem gets the whole log. Otherwise a reading has only the newest lines.
+fn requested_part(mut log: LogReading, request: &LogRequest) -> LogReading {
+    if request.beginning.is_none() {
+        log.lines.retain(|line| line.time >= request.since.exact());
+        let dropped = log.lines.len().saturating_sub(LogRequest::PART_LINES_MAX as usize);
+        log.lines.drain(..dropped);
+        log.has_start &= dropped == 0;
+    }
+    log
 }
 
 /// The texts of some differences.

@@ -13,7 +13,7 @@ use topology::model::workload::{has_log, is_job, labels};
 use topology::{ContainerId, Moment, Timestamp, Timing};
 
 use super::{LogReading, LogRequest};
-use crate::detector::round::PAST_KEPT;
+use crate::detector::round::{INTERVAL, PAST_KEPT};
 
 /// Maximum number of logs, and of the replicas of one workload among them.
 const LOGS_MAX: usize = 256;
@@ -48,6 +48,9 @@ struct Log {
     /// The uptime of the last request.
     #[serde(skip)]
     requested_at: Option<Duration>,
+    /// The time in which it fills half of a reading, at the rate of the last one.
+    #[serde(skip)]
+    half_full_after: Option<Duration>,
     /// The number of readings that have failed in a row.
     #[serde(default)]
     failures: u32,
@@ -101,6 +104,10 @@ impl FollowedLogs {
             part = next;
         }
         log.memory.follow(part, is_complete, now.at.exact());
+        log.half_full_after = part.first().map(|first| {
+            let period = now.at.exact().duration_since(first.time).unsigned_abs();
+            period / part.len() as u32 * (LogRequest::PART_LINES_MAX / 2)
+        });
         Some((&log.subject.name, &log.memory))
     }
 
@@ -183,7 +190,15 @@ impl FollowedLogs {
         };
         if self.make_room() {
             let container = container.id.clone();
-            let log = Log { subject, container, ended_at: None, memory, requested_at: None, failures: 0 };
+            let log = Log {
+                subject,
+                container,
+                ended_at: None,
+                memory,
+                requested_at: None,
+                half_full_after: None,
+                failures: 0,
+            };
             self.all.entry(key).or_default().push(log);
         }
     }
@@ -210,9 +225,13 @@ impl Log {
         let waited = now.since(requested_at);
         let last_line = self.memory.last_line().map(Timestamp::from).unwrap_or_default();
         let silence = Duration::from_secs(last_line.seconds_until(now.at)).saturating_sub(waited);
-        let pause = match self.failures > 0 || self.memory.has_open_error() {
-            true => timing.burst,
-            false => (silence / PAUSE_PER_SILENCE).clamp(2 * timing.burst, PAUSE_BURSTS_MAX * timing.burst),
+        let pause = if self.failures > 0 {
+            timing.burst
+        } else if self.memory.has_open_error() {
+            // Only readings without a gap between them show that the usual work has ceased.
+            self.half_full_after.unwrap_or(timing.burst).max(INTERVAL).min(timing.burst)
+        } else {
+            (silence / PAUSE_PER_SILENCE).clamp(2 * timing.burst, PAUSE_BURSTS_MAX * timing.burst)
         };
         waited.div_duration_f64(pause)
     }

@@ -121,6 +121,17 @@ fn a_new_error_in_place_of_the_usual_work_is_an_outage_of_any_workload() {
 }
 
 #[test]
+fn ceased_work_is_noticed_in_a_log_with_60_errors_a_second() {
+    let mut shop = Shop::new();
+    shop.repeat(11, WORKER, "INFO job done");
+    for _ in 0..90 {
+        (0..120).for_each(|_| shop.write(WORKER, "ERROR cannot load the key"));
+        shop.pass(2);
+    }
+    assert_eq!(shop.lines(), ["Critical worker failing-in-log []"]);
+}
+
+#[test]
 fn a_failing_health_check_is_critical_at_once_with_a_new_error() {
     for (text, severity) in [("INFO job done", Severity::Warning), ("ERROR no price", Severity::Critical)] {
         let mut shop = Shop::with_known_logs();
