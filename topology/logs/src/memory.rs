@@ -265,7 +265,8 @@ impl Coverage {
     /// A run from before the first reading may be over, whatever its pauses were.
     fn sees_going_on(&self, run: &Run) -> bool {
         let silence = self.now().duration_since(run.rhythm.last);
-        run.rhythm.last > self.first_read_at && !run.rhythm.has_ceased_after(silence)
+        let has_ceased = run.rhythm.is_over(self.now()) || run.rhythm.has_ceased_after(silence);
+        run.rhythm.last > self.first_read_at && !has_ceased
     }
 
     fn time_of(&self, real: Timestamp) -> Time {

@@ -45,6 +45,11 @@ fn an_error_is_new_from_its_third_or_fourth_burst_until_it_ceases() {
 }
 
 #[test]
+fn an_error_with_long_pauses_has_ceased_two_minutes_after_its_last_message() {
+    assert_eq!(new_errors(&[(WORK, 0..4000, 20), (ERROR, 3000..3501, 100)]).last(), Some(&3620));
+}
+
+#[test]
 fn a_usual_error_is_new_only_when_it_becomes_much_more_frequent() {
     for pause in [1, 15, 100] {
         assert_eq!(new_errors(&[(ERROR, 0..4000, pause)]), [0; 0], "every {pause} s");
