@@ -242,7 +242,8 @@ impl Detector {
         let (lasting, pending): (Vec<_>, Vec<_>) =
             verdicts.into_iter().partition(|verdict| verdict.stage != Stage::Pending);
 
-        let mut symptoms: Vec<Symptom> = lasting.into_iter().filter_map(|verdict| self.symptom(verdict, now)).collect();
+        let mut symptoms: Vec<Symptom> =
+            lasting.into_iter().filter_map(|verdict| self.symptom(verdict, round)).collect();
         if now.uptime >= START_DURATION {
             self.restored.clear();
             self.unconfirmed.clear();
@@ -306,18 +307,24 @@ impl Detector {
     fn symptom(
         &mut self,
         BadSignal { subject, mut kind, since, last_bad, stage, is_outage }: BadSignal,
-        now: Moment,
+        round: Round<'_>,
     ) -> Option<Symptom> {
+        let now = round.now;
         let Stage::Symptom { serial, is_early } = stage else { return None };
         let is_earlier_form = |old: &Symptom| old.subject.name == subject.name && is_same(&old.kind, &kind);
         let take_from = |saved: &mut Vec<Symptom>| saved.iter().position(is_earlier_form).map(|it| saved.remove(it));
         let restored = take_from(&mut self.restored).or_else(|| take_from(&mut self.unconfirmed));
         let restored = self.unresolved.take(is_earlier_form).or(restored);
         let old = restored.as_ref().or_else(|| self.symptoms.iter().find(|old| old.serial == serial));
+        // A replica that fails like the one that it has replaced has not begun the outage.
+        let is_of_predecessor = |old: &&Symptom| {
+            is_earlier_form(old) && old.subject.container != subject.container && !round.runs(&old.subject)
+        };
+        let is_degraded_from_start = matches!(&kind, SymptomKind::Degraded(requests) if requests.is_from_start);
+        let old = old.or_else(|| self.symptoms.iter().find(is_of_predecessor).filter(|_| is_degraded_from_start));
         let began = old.map_or(since.at, |old| old.since);
-        // After a restart, only the old symptom knows what the client has lost.
-        if let Some(Symptom { kind: old_kind @ SymptomKind::Failing(_), .. }) = old.filter(|_| began != since.at) {
-            kind = old_kind.clone();
+        if let Some(old) = old.filter(|_| began != since.at) {
+            keep_beginning(&old.kind, &mut kind);
         }
         let servers = match old {
             Some(old) => old.servers.clone(),
@@ -357,6 +364,15 @@ impl Detector {
             }
         }
         reports.0.into_values().collect()
+    }
+}
+
+/// Keeps what only the beginning of a symptom has shown: what a client has lost, or whether a server had worked before.
+fn keep_beginning(old: &SymptomKind, new: &mut SymptomKind) {
+    match (old, new) {
+        (SymptomKind::Failing(old), SymptomKind::Failing(new)) => new.clone_from(old),
+        (SymptomKind::Degraded(old), SymptomKind::Degraded(new)) => new.is_from_start = old.is_from_start,
+        _ => {}
     }
 }
 

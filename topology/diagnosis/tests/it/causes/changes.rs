@@ -77,6 +77,25 @@ fn errors_of_a_rollback_that_have_ended_do_not_explain_the_next_outage() {
 }
 
 #[test]
+fn a_replacement_that_fails_like_its_predecessor_is_not_blamed() {
+    for seconds in [30, 60, 600] {
+        let mut shop = busy_shop();
+        let broken_at = shop.now.at;
+        shop.hurt_customers();
+        shop.pass(seconds);
+        shop.deploy(WEB);
+        for _ in 0..60 {
+            shop.pass(2);
+            for problem in shop.problems() {
+                assert_eq!(problem.summary, "shop/web fails 50 % of requests", "after {seconds} s");
+                assert_eq!(broken_at.seconds_until(problem.since), 2, "after {seconds} s");
+            }
+        }
+        assert_eq!(shop.problem().severity, Severity::Critical);
+    }
+}
+
+#[test]
 fn a_change_explains_only_impact_that_follows_at_once() {
     let bases: [(Incident, Basis); 3] = [
         (|shop| shop.deploy(WEB), Basis::Change),
