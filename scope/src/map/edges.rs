@@ -98,6 +98,8 @@ async fn read(peer: &LocalPeer, wanted: Option<&str>) -> Result<Vec<Edge>> {
         let view: Edges = peer.get("/api/topology/containers/edges").await?;
         of_view(&view, &names)
     };
+    // These are health checks, or stay among the processes of one container.
+    edges.retain(|edge| edge.client != edge.server);
     failing.into_iter().for_each(|edge| add_failing(&mut edges, edge, &names));
     edges.sort_by_cached_key(|edge| (edge.failing.is_none(), edge.client.clone(), edge.server.clone(), edge.port));
     Ok(edges)

@@ -147,8 +147,9 @@ fn both_outputs_of_a_container_appear_in_their_order() {
 
 #[test]
 fn lists_contain_the_names_that_other_commands_accept() {
-    let edges = json!({"edges": [{"source": "aaaa1111;<container>", "target": "bbbb2222;<container>", "open": 2,
-        "ports": [], "confirmed": true, "fading": false}]});
+    let edge = |target: &str| json!({"source": "aaaa1111;<container>", "target": target, "open": 2, "ports": [], "confirmed": true, "fading": false});
+    let health_check = edge("aaaa1111;<container>");
+    let edges = json!({"edges": [health_check, edge("bbbb2222;<container>")]});
     let peer = FakePeer::start(move |request| match request.target.as_str() {
         "GET /api/problems" => FakeResponse::Json(200, json!({"problems": []})),
         _ => FakeResponse::Json(200, edges.clone()),
