@@ -11,7 +11,7 @@ use crate::{ContainerId, HostId, Timestamp};
 pub struct Difference {
     /// The name of the workload, the host, or the server outside the cluster.
     pub subject: String,
-    /// What it is about.
+    /// The source of the difference, such as a log or a change.
     pub kind: DifferenceKind,
     /// When it was first seen.
     #[serde(with = "rfc3339")]

@@ -12,7 +12,7 @@ use crate::model::text;
 pub struct Shift {
     /// When it began.
     pub at: Timestamp,
-    /// What is different.
+    /// The new behaviour, with its values.
     pub kind: ShiftKind,
 }
 

@@ -32,7 +32,7 @@ pub struct WorkloadReport {
     /// Those of its TLS listeners, the first to end first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificates: Vec<Certificate>,
-    /// What it has begun to do within the last day. The oldest is first.
+    /// Its starts and ends, new servers and statuses, and changes of usage within the last day. The oldest is first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shifts: Vec<Shift>,
     /// The unusual messages in the logs of its containers. The most telling one is first.
