@@ -2,9 +2,10 @@
 # Measures single features of the optimised build on test hosts, which are Linux namespaces on this machine. Needs root.
 #   scripts/probe-cost.sh requests    what a saturated nginx and Redis lose to a peer; takes 15 minutes
 #   scripts/probe-cost.sh controls    the speed of the terminal and the logs of another host
+#   scripts/probe-cost.sh logs        the CPU time for following quiet and busy logs; takes 20 minutes
 #   scripts/probe-cost.sh sites       the CPU time for the checks of 50 sites; takes 10 minutes
 # Environment variables and their defaults:
-#   DURATION      seconds of each run: 10 in `requests`, 120 in `sites`
+#   DURATION      seconds of each run: 10 in `requests`, 120 in `sites`, 180 in `logs`
 #   PAIRS=10      number of runs with and without a peer in `requests`
 #   KEYS=500      number of key presses in `controls`
 #   LOG_MB=200    size of the logs that `controls` reads

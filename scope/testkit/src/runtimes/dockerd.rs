@@ -68,6 +68,11 @@ impl Dockerd {
         drop(self.process.take().expect("the daemon runs"));
     }
 
+    /// The pid of the daemon, as seen from outside the host.
+    pub fn pid(&self) -> u32 {
+        self.process.as_ref().and_then(Process::pid).expect("the daemon runs")
+    }
+
     /// Client of the daemon's HTTP API.
     pub fn engine(&self) -> &Engine {
         &self.engine

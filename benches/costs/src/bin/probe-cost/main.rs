@@ -1,6 +1,7 @@
 //! Measures single features of a peer. `scripts/probe-cost.sh` runs this program and explains its arguments.
 
 mod controls;
+mod logs;
 mod requests;
 mod sites;
 
@@ -14,10 +15,11 @@ fn main() -> ExitCode {
     let arguments = Vec::from_iter(std::env::args().skip(1));
     match arguments.join(" ").as_str() {
         "controls" => controls::measure(setting("KEYS", 500), setting("LOG_MB", 200)),
+        "logs" => logs::measure(duration(180)),
         "requests" => requests::measure(duration(10), setting("PAIRS", 10) as usize),
         "sites" => sites::measure(duration(120)),
         _ => {
-            eprintln!("usage: scripts/probe-cost.sh controls|requests|sites");
+            eprintln!("usage: scripts/probe-cost.sh controls|logs|requests|sites");
             return ExitCode::FAILURE;
         }
     }
