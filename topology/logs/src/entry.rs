@@ -31,6 +31,14 @@ static FAILURE: LazyLock<Regex> = LazyLock::new(|| {
     )
 });
 
+/// The same words in a report of success: `without error`, `24 passed, 0 failed` and `ERROR=0`.
+static NO_FAILURE: LazyLock<Regex> = LazyLock::new(|| {
+    pattern(
+        r"(?ix) (\b(no|without) | [,:;(]\ ?0) \ (error|fail(ed|ure))\b
+        | \b(error|fail(ed|ure)) (=|:\ ?) (0|false|nil|<nil>|none|null) ($|[,;)]|\ \w+[=:])",
+    )
+});
+
 /// Sentences that only announce an end or point to another line, from programs and from systemd.
 static CLOSING: LazyLock<Regex> = LazyLock::new(|| {
     pattern(
@@ -80,7 +88,7 @@ impl Entry<'_> {
 
     /// Many programs log a failure as a warning, or without a level.
     pub(crate) fn kind(&self) -> MessageKind {
-        let names_failure = || self.class() != Kind::Other || FAILURE.is_match(self.headline.as_bytes());
+        let names_failure = || self.class() != Kind::Other || self.has_word_for_failure();
         match self.message.level {
             Some(Level::Error | Level::Fatal) => MessageKind::Error,
             Some(Level::Warning) | None if names_failure() => MessageKind::Error,
@@ -95,7 +103,7 @@ impl Entry<'_> {
         let level = self.message.level;
         let is_exception = self.message.has_trace && level >= Some(Level::Error) && !self.is_closing();
         let names_cause = self.has_telling_class() || is_exception;
-        let names_failure = names_cause || FAILURE.is_match(self.headline.as_bytes());
+        let names_failure = names_cause || self.has_word_for_failure();
         let seriousness = match level {
             Some(Level::Fatal) if !names_cause => 6,
             Some(Level::Error | Level::Fatal) => 4,
@@ -135,6 +143,13 @@ impl Entry<'_> {
             lines: lines.map(|line| shown(&line.text, LINE_BYTES_MAX)).collect(),
             class: self.class(),
         }
+    }
+
+    /// JSON without a field for the message is no sentence. In an access log, a client has chosen its words.
+    fn has_word_for_failure(&self) -> bool {
+        let text = self.headline.as_bytes();
+        let is_denied = || !FAILURE.is_match(&NO_FAILURE.replace_all(text, b" "));
+        !text.starts_with(b"{") && FAILURE.is_match(text) && !is_denied()
     }
 
     /// Text in quotes or angle brackets often comes from a client.

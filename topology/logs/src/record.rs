@@ -9,8 +9,8 @@ use crate::Level;
 /// The names that loggers use for a field. The first one that a line has counts.
 const LEVEL_FIELDS: [&str; 10] =
     ["level_name", "level", "severity_text", "lvl", "severity", "levelname", "log.level", "LogLevel", "@l", "s"];
-const MESSAGE_FIELDS: [&str; 6] = ["msg", "message", "body", "Message", "event", "@m"];
-const ERROR_FIELDS: [&str; 10] = [
+const MESSAGE_FIELDS: [&str; 7] = ["msg", "message", "body", "Message", "event", "@m", "@mt"];
+const ERROR_FIELDS: [&str; 11] = [
     "error",
     "err",
     "error.message",
@@ -21,6 +21,7 @@ const ERROR_FIELDS: [&str; 10] = [
     "exc_info",
     "stack_trace",
     "stack",
+    "@x",
 ];
 
 /// The level, the message and the error of one line.

@@ -96,11 +96,11 @@ impl Series {
         }
     }
 
-    /// Errors with similar words can have different causes, so their class counts too.
+    /// Errors with similar words can have different causes, so their class counts too. And one word can tell a failure from a success.
     pub(crate) fn has(&self, entry: &Entry<'_>) -> bool {
         self.level == entry.message.level
             && self.template.is_similar(&entry.template)
-            && (entry.message.is_routine() || self.class == entry.class())
+            && (entry.message.is_routine() || (self.class == entry.class() && self.kind == entry.kind()))
     }
 
     pub(crate) fn note(&mut self, time: Time) {

@@ -19,6 +19,7 @@ const CALENDAR: [&str; 19] = [
 ];
 
 /// The hashes of the words of a message, without dates and without words that contain digits: times, IDs, addresses and sizes.
+/// Of `key=value`, only the key counts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Template(Vec<u16>);
 
@@ -27,7 +28,8 @@ impl Template {
         let is_value = |word: &str| {
             word.bytes().any(|byte| byte.is_ascii_digit()) || CALENDAR.contains(&word.trim_matches(['[', ',']))
         };
-        let words = headline.split_whitespace().filter(|word| !is_value(word));
+        let keys = headline.split_whitespace().map(|word| word.split_once('=').map_or(word, |(key, _)| key));
+        let words = keys.filter(|word| !is_value(word));
         Self(words.take(WORDS_MAX).map(|word| stable_hash(word) as u16).collect())
     }
 

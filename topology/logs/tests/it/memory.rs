@@ -107,6 +107,35 @@ fn a_limit_is_an_error_whatever_its_level_is_unless_a_client_has_chosen_the_word
 }
 
 #[test]
+fn a_line_without_a_level_is_an_error_only_if_it_reports_a_failure() {
+    let cases = [
+        ("the backup of the volume photos has failed", true),
+        ("worker 0 failed", true),
+        ("Done. PASS=24 WARN=0 ERROR=2 SKIP=0", true),
+        ("write failed: 0 bytes left", true),
+        ("Done. PASS=24 WARN=0 ERROR=0 SKIP=0", false),
+        ("24 passed, 0 failed", false),
+        ("command exited without error", false),
+        (r#"{"request":"GET /explore?level=error HTTP/2.0","status":200}"#, false),
+    ];
+    for (text, is_error) in cases {
+        let log = [("the backup of the volume photos has finished", 0..1000, 10), (text, 1000..1200, 10)];
+        assert_eq!(!new_errors(&log).is_empty(), is_error, "{text}");
+    }
+}
+
+#[test]
+fn errors_that_differ_in_the_values_of_their_keys_are_one_error() {
+    let texts = [
+        "ERROR no flight: from=rome to=oslo",
+        "ERROR no flight: from=bern to=lima",
+        "ERROR no flight: from=riga to=kyiv",
+    ];
+    let log = [(texts[0], 3000..3001, 1), (texts[1], 3010..3011, 1), (texts[2], 3020..3021, 1)];
+    assert_ne!(new_errors(&log), [0; 0]);
+}
+
+#[test]
 fn half_of_the_evidence_is_no_failure() {
     let wrong_password = "warning: SASL LOGIN authentication failed";
     let cases: [(&str, &[Repeated]); 10] = [

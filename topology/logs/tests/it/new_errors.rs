@@ -67,6 +67,11 @@ fn structured_lines_give_their_message_and_their_error() {
             Kind::ProgramError,
         ),
         (r#"{"level":"error","msg":"no \"price\"","headers":{"Authorization":***]}}"#, r#"no "price""#, Kind::Other),
+        (
+            r#"{"@mt":"Order not stored","@l":"Error","@x":"System.IO.IOException: No space left on device"}"#,
+            "Order not stored: System.IO.IOException: No space left on device",
+            Kind::DiskFull,
+        ),
         (r#"ts=# level=error msg="no \"orders\"" err="i/o timeout""#, r#"no "orders": i/o timeout"#, Kind::TimedOut),
     ];
     for (line, headline, class) in cases {
