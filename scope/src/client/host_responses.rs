@@ -41,13 +41,14 @@ pub(crate) struct HostResponses {
     /// The time of the response, by the clock of the peer.
     pub(crate) time: Timestamp,
     pub(crate) rows: Vec<Change>,
+    differences: Vec<Difference>,
     coverage: Coverage,
 }
 
 impl From<QueryResponse> for HostResponses {
     fn from(response: QueryResponse) -> Self {
         let rows = response.changes.into_iter().map(|located| located.row).collect();
-        Self { time: response.time, rows, coverage: response.coverage }
+        Self { time: response.time, rows, differences: response.differences, coverage: response.coverage }
     }
 }
 
@@ -58,7 +59,7 @@ pub(crate) struct HistoryQuery {
     pub(crate) path: String,
     /// The time to which the history must reach back for a full response.
     pub(crate) since: PastTime,
-    /// The note for a response without rows.
+    /// The note for a response without rows and differences.
     pub(crate) if_empty: &'static str,
 }
 
@@ -78,8 +79,7 @@ impl HistoryQuery {
             quotes.add_to(&mut document);
             print_line(document)?;
         } else {
-            let differences = responses.differences(&response.differences, &quotes);
-            lines(&responses).iter().chain(&differences).try_for_each(print_line)?;
+            lines(&responses).iter().chain(&responses.difference_lines(&quotes)).try_for_each(print_line)?;
         }
         Ok(responses.explain(self))
     }
@@ -99,8 +99,8 @@ impl HostResponses {
     }
 
     /// They come last, because a long table scrolls out of the terminal.
-    fn differences(&self, differences: &[Difference], quotes: &Quotes) -> Vec<String> {
-        let lines = quotes.lines(differences, |difference| format!("{:7}", self.age(difference.since)));
+    fn difference_lines(&self, quotes: &Quotes) -> Vec<String> {
+        let lines = quotes.lines(&self.differences, |difference| format!("{:7}", self.age(difference.since)));
         let title = [String::new(), "AGO    MOST DIFFERENT FROM THE TIME BEFORE".to_owned()];
         if lines.is_empty() { lines } else { [&title[..], &lines].concat() }
     }
@@ -122,7 +122,7 @@ impl HostResponses {
         }
         if self.coverage.hosts == 0 {
             notes.push("no host has responded".to_owned());
-        } else if self.rows.is_empty() {
+        } else if self.rows.is_empty() && self.differences.is_empty() {
             notes.push(query.if_empty.to_owned());
         }
         notes.extend(host_notes(&self.coverage.silent_hosts, "no response from"));
@@ -234,6 +234,14 @@ pub(crate) mod tests {
         assert_eq!(empty.notes(&query(7 * 86_400)), [short, "nothing"]);
         assert!(empty.is_complete());
         assert_eq!(with_rows(1).notes(&query(600)), [""; 0]);
+    }
+
+    #[test]
+    fn a_response_with_only_a_difference_is_not_called_empty() {
+        let error =
+            json!({ "subject": "shop/db", "kind": "log", "since": at("11:58"), "text": "a new error", "weight": 1 });
+        let differences = vec![serde_json::from_value(error).expect("a difference")];
+        assert_eq!(HostResponses { differences, ..with_rows(0) }.notes(&query(600)), [""; 0]);
     }
 
     #[test]
