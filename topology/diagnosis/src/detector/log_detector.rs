@@ -14,6 +14,7 @@ mod quotes;
 
 use logs::{Excerpt, Explanation, Line, LogMemory, explain};
 use serde::{Deserialize, Serialize};
+use topology::changes::START_DURATION;
 use topology::model::fact::{LogNote, SymptomEndpoint, SymptomKind};
 use topology::model::graph::HostGraph;
 use topology::{ContainerId, Moment, Timestamp, Timing};
@@ -146,8 +147,10 @@ impl LogDetector {
             }
         }
         self.quotes.end_ceased(&self.followed.lasting_messages());
+        // After a restart, a problem can need its notes before its inquiry is open again.
+        let after_restart = (now.uptime < 2 * START_DURATION).then_some(Timestamp(0));
         LogFindings {
-            notes: self.quotes.notes(now.at, |workload| self.inquiries.beginning_of(workload)),
+            notes: self.quotes.notes(now.at, |workload| self.inquiries.beginning_of(workload).or(after_restart)),
             ceased: self.followed.ceased_work(),
             unreadable: self.followed.unreadable(),
             is_full: self.followed.is_full(),

@@ -66,6 +66,19 @@ fn a_new_error_decides_between_suspects() {
 }
 
 #[test]
+fn a_problem_keeps_its_quoted_lines_in_each_round_after_a_restart() {
+    let mut shop = busy_shop();
+    shop.hurt_customers();
+    shop.write(WEB, "ERROR no price");
+    shop.pass(60);
+    shop.restart_peers();
+    for _ in 0..60 {
+        shop.pass(2);
+        assert!(texts(&shop.problem().differences).contains(&"shop/web logged a new error"), "{:?}", shop.now);
+    }
+}
+
+#[test]
 fn a_new_error_is_announced_while_it_goes_on_and_is_no_problem() {
     let mut shop = busy_shop();
     let announced = |shop: &mut Shop| texts(&new_errors(&shop.writer.cluster())).concat();
