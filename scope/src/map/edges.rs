@@ -1,4 +1,5 @@
-//! `scope edges`: lists connections between containers of all hosts.
+//! `scope edges`: lists connections between containers of all hosts. Those within a container, such as health checks, are listed only if
+//! they fail.
 
 use std::collections::BTreeMap;
 
@@ -98,8 +99,6 @@ async fn read(peer: &LocalPeer, wanted: Option<&str>) -> Result<Vec<Edge>> {
         let view: Edges = peer.get("/api/topology/containers/edges").await?;
         of_view(&view, &names)
     };
-    // These are health checks, or stay among the processes of one container.
-    edges.retain(|edge| edge.client != edge.server);
     failing.into_iter().for_each(|edge| add_failing(&mut edges, edge, &names));
     edges.sort_by_cached_key(|edge| (edge.failing.is_none(), edge.client.clone(), edge.server.clone(), edge.port));
     Ok(edges)
@@ -139,40 +138,42 @@ fn of_view(view: &Edges, names: &BTreeMap<String, String>) -> Vec<Edge> {
         requests: edge.requests.as_deref().cloned(),
         ..Edge::default()
     };
-    view.edges.iter().map(edge).collect()
+    view.edges.iter().filter(|edge| edge.source != edge.target).map(edge).collect()
 }
 
 /// The edges of the container `id`.
 fn of_container(id: &str, tables: &[ConnectionTable], names: &BTreeMap<String, String>) -> Vec<Edge> {
     let own = names.get(id).cloned().unwrap_or_default();
     let rows = tables.iter().flat_map(|table| table.connections.iter().map(move |row| (table, row)));
-    rows.map(|(table, row)| {
-        let cell = |id: &str| row.metadata.iter().find(|cell| cell.id == id).map(|cell| cell.value.as_str());
-        let number = |id: &str| cell(id).and_then(|value| value.parse().ok());
-        // Rows for nodes outside the cluster have an address, and perhaps a DNS name.
-        let other = match cell("name").or(cell("remote")) {
-            Some(address) => format!("{} ({address})", row.label),
-            None => names.get(&row.node_id.to_string()).unwrap_or(&row.label).clone(),
-        };
-        let edge = Edge {
-            port: cell("port").and_then(|port| port.parse().ok()),
-            protocol: Some(cell("protocol").unwrap_or("tcp").to_owned()),
-            socket: cell("socket").map(str::to_owned),
-            service: cell("service").map(str::to_owned),
-            open: number("open"),
-            requests: row.requests.clone(),
-            ..Edge::default()
-        };
-        // `sent` means sent by this container, which is the server of incoming connections.
-        let sent = number("sent");
-        let received = number("received");
-        if table.id == "incoming-connections" {
-            Edge { client: other, server: own.clone(), sent: received, received: sent, ..edge }
-        } else {
-            Edge { client: own.clone(), server: other, sent, received, ..edge }
-        }
-    })
-    .collect()
+    let with_others = rows.filter(|(_, row)| row.node_id.to_string() != id);
+    with_others
+        .map(|(table, row)| {
+            let cell = |id: &str| row.metadata.iter().find(|cell| cell.id == id).map(|cell| cell.value.as_str());
+            let number = |id: &str| cell(id).and_then(|value| value.parse().ok());
+            // Rows for nodes outside the cluster have an address, and perhaps a DNS name.
+            let other = match cell("name").or(cell("remote")) {
+                Some(address) => format!("{} ({address})", row.label),
+                None => names.get(&row.node_id.to_string()).unwrap_or(&row.label).clone(),
+            };
+            let edge = Edge {
+                port: cell("port").and_then(|port| port.parse().ok()),
+                protocol: Some(cell("protocol").unwrap_or("tcp").to_owned()),
+                socket: cell("socket").map(str::to_owned),
+                service: cell("service").map(str::to_owned),
+                open: number("open"),
+                requests: row.requests.clone(),
+                ..Edge::default()
+            };
+            // `sent` means sent by this container, which is the server of incoming connections.
+            let sent = number("sent");
+            let received = number("received");
+            if table.id == "incoming-connections" {
+                Edge { client: other, server: own.clone(), sent: received, received: sent, ..edge }
+            } else {
+                Edge { client: own.clone(), server: other, sent, received, ..edge }
+            }
+        })
+        .collect()
 }
 
 /// The notes after the metrics of an edge: its failing connections, and the trouble of its requests.
@@ -291,6 +292,14 @@ mod tests {
     }
 
     #[test]
+    fn only_the_edge_of_a_container_to_itself_is_left_out_if_two_have_one_name() {
+        let edge = |target| json!({"source": "a;<container>", "target": target, "ports": [], "confirmed": true, "fading": false});
+        let response = json!({"edges": [edge("a;<container>"), edge("b;<container>")]});
+        let names = names().into_keys().map(|id| (id, "db1/web".to_owned())).collect();
+        assert_eq!(of_view(&parsed(&response), &names).len(), 1);
+    }
+
+    #[test]
     fn the_failing_replicas_of_a_client_share_one_row() {
         let mut edges = Vec::new();
         for replica in ["a", "c"] {
@@ -317,6 +326,7 @@ mod tests {
             {"id": "outgoing-connections", "topologyId": "", "label": "", "columns": [], "connections": [
                 {"id": "", "labelMinor": "", "nodeId": "out-theinternet", "label": "The Internet",
                  "metadata": [cell("port", "53"), cell("protocol", "udp"), cell("remote", "192.0.2.1"), cell("sent", "10")]},
+                {"id": "", "labelMinor": "", "nodeId": "a;<container>", "label": "web", "metadata": [cell("port", "80")]},
                 {"id": "", "labelMinor": "", "nodeId": "b;<container>", "label": "db",
                  "metadata": [cell("port", "0"), cell("protocol", "unix"), cell("socket", "/run/s")]},
             ]},
