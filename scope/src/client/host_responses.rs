@@ -79,7 +79,9 @@ impl HistoryQuery {
             quotes.add_to(&mut document);
             print_line(document)?;
         } else {
-            lines(&responses).iter().chain(&responses.difference_lines(&quotes)).try_for_each(print_line)?;
+            let mut tables = vec![lines(&responses), responses.difference_lines(&quotes)];
+            tables.retain(|table| !table.is_empty());
+            tables.join(&String::new()).iter().try_for_each(print_line)?;
         }
         Ok(responses.explain(self))
     }
@@ -101,7 +103,7 @@ impl HostResponses {
     /// They come last, because a long table scrolls out of the terminal.
     fn difference_lines(&self, quotes: &Quotes) -> Vec<String> {
         let lines = quotes.lines(&self.differences, |difference| format!("{:7}", self.age(difference.since)));
-        let title = [String::new(), "AGO    MOST DIFFERENT FROM THE TIME BEFORE".to_owned()];
+        let title = ["AGO    MOST DIFFERENT FROM THE TIME BEFORE".to_owned()];
         if lines.is_empty() { lines } else { [&title[..], &lines].concat() }
     }
 
@@ -145,12 +147,15 @@ impl HostResponses {
         Duration::from_secs(then.seconds_until(self.time))
     }
 
-    /// The table of the rows, with its header.
+    /// The table of the rows, with its header. Empty without rows.
     pub(crate) fn table<const CELLS: usize>(
         &self,
         header: [&str; CELLS],
         row: impl Fn(&Change) -> [String; CELLS],
     ) -> Vec<String> {
+        if self.rows.is_empty() {
+            return Vec::new();
+        }
         aligned(&[header.map(str::to_owned)].into_iter().chain(self.rows.iter().map(row)).collect::<Vec<_>>())
     }
 }

@@ -48,6 +48,11 @@ mod tests {
     }
 
     #[test]
+    fn a_period_without_changes_has_no_table() {
+        assert_eq!(lines(&responses(&json!([]))), [""; 0]);
+    }
+
+    #[test]
     fn a_change_has_a_line_that_cannot_control_the_terminal() {
         let replaced =
             json!({ "at": at("11:58"), "kind": "container-replaced", "subject": service("db"), "detail": "a\n\u{1b}" });
