@@ -60,7 +60,7 @@ fn of_requests(facts: &Facts<'_>, reported: &Reported<'_>, degradation: &Degrada
         text = format!("for {client}, {text}");
     }
     if degradation.has_good_replica {
-        statement.predicate += ", but not on all replicas";
+        statement.predicate += " on some of its replicas";
     }
     // Rejections can be what one client deserves, so the incident decides whether they are critical.
     let is_critical = degradation.is_severe && statement.kind != Kind::Rejecting;

@@ -95,6 +95,21 @@ fn replicas_with_different_shares_of_errors_give_one_figure() {
 }
 
 #[test]
+fn the_share_of_errors_beside_a_good_replica_is_not_that_of_the_whole_workload() {
+    const REPLICA: Service = Service("a", "api-2", 8);
+    let mut shop = Shop::new();
+    shop.add(REPLICA);
+    shop.change(REPLICA, |replica| replica.labels = API.container().labels);
+    for errors in [0, 4] {
+        shop.signals.clear();
+        shop.serve(API, errors, 2000);
+        shop.serve(REPLICA, 0, 2000);
+        shop.pass(60);
+    }
+    assert_eq!(shop.problem().summary, "shop/api fails 100 % of requests on some of its replicas");
+}
+
+#[test]
 fn a_problem_of_requests_changes_its_severity_and_outlasts_a_pause_of_the_source() {
     let mut shop = Shop::new();
     let steps = [
