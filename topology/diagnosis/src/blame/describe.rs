@@ -332,26 +332,46 @@ impl<'g> Description<'g> {
         };
         let mut failing: BTreeSet<_> = edges.iter().filter(is_own).map(|edge| Subject::of(&edge.client)).collect();
         failing.remove(self.subject);
-        let effects = path
-            .iter()
-            .rev()
-            .filter(|name| ![self.subject, self.seen_at].contains(name) && self.incident.members.contains(name));
+        let members = &self.incident.members;
+        // The path can end at a worker, which has no requests.
+        let outermost_first = path.iter().rev().filter(|name| members.contains(name)).chain(members);
+        let effects =
+            outermost_first.filter(|name| ![self.subject, self.seen_at].contains(name) && !self.is_fellow(name));
         let outermost = effects.filter_map(|name| self.effect(name)).find(|effect| effect.requests().is_some());
         let has_ended = |name: &&&Subject| {
             self.effect(name).is_some_and(|effect| effect.statement.kind.class() == KindClass::Ended)
         };
         let ended = listed(self.incident.members.iter().filter(has_ended));
-        match outermost {
+        let result = outermost.map(|effect| format!("As a result, {} {}", effect.subject, effect.statement.predicate));
+        match result {
+            _ if self.was_replaced() => {
+                format!("{} has a new container, and the next requests will show whether that has helped", self.subject)
+            }
             _ if self.lead.statement.kind == Kind::RuntimeDown && !ended.is_empty() => format!("{ended} ended with it"),
+            // A site that is down says the same as the result.
+            Some(result) if !failing.is_empty() && self.sites().is_empty() => {
+                format!("{} cannot reach it. {result}", listed(failing))
+            }
             _ if !failing.is_empty() => format!("{} cannot reach it", listed(failing)),
             _ if self.own_findings().iter().any(|finding| matches!(finding.detail, Detail::RefusedOutside)) => {
                 "Clients outside the cluster cannot reach it".to_owned()
             }
-            Some(effect) => format!("As a result, {} {}", effect.subject, effect.statement.predicate),
+            Some(result) => result,
             None if affected.is_empty() => String::new(),
             None if affected.len() == 1 => format!("{} depends on it", listed(affected)),
             None => format!("{} depend on it", listed(affected)),
         }
+    }
+
+    /// Whether the subject runs, but its bad requests were all counted in containers that have ended.
+    fn was_replaced(&self) -> bool {
+        let facts = self.graph.facts;
+        let is_of_predecessor = |finding: &Finding| {
+            let successor = facts.replica_of(&finding.endpoint).filter(|replica| replica.runs());
+            finding.requests().is_some() && successor.is_some() && facts.container_of(&finding.endpoint).is_none()
+        };
+        let mut of_server = self.own_findings().iter().filter(|finding| !finding.is_from_client()).peekable();
+        of_server.peek().is_some() && of_server.all(is_of_predecessor)
     }
 
     /// The containers or hosts of the subject.

@@ -7,7 +7,7 @@ use topology::model::fact::{ContainerExit, ContainerHealth, ContainerState, Dire
 use topology::model::signal::{Holder, Signal};
 use topology::{HostLiveness, Timestamp};
 
-use crate::shop::{ADMIN, API, DB, DB_AT, Incident, PAYMENT, PAYMENT_AT, Shop, WEB, WORKER, peer};
+use crate::shop::{ADMIN, API, DB, DB_AT, Incident, PAYMENT, PAYMENT_AT, Shop, WEB, WORKER, fast, peer};
 
 #[test]
 fn a_killed_database_is_one_problem_until_it_works_again() {
@@ -34,6 +34,18 @@ fn a_killed_database_is_one_problem_until_it_works_again() {
     shop.signals.clear();
     shop.pass(22);
     assert_eq!(shop.lines(), [""; 0]);
+}
+
+#[test]
+fn the_problem_of_a_stopped_server_says_that_visitors_get_errors() {
+    let mut shop = Shop::new();
+    shop.serve_outside(API, fast(8, 0));
+    shop.pass(80);
+    shop.lose_db(0, ExitCause::Requested);
+    shop.serve_outside(API, fast(8, 8));
+    shop.pass(60);
+    let impact = "shop/api and shop/worker cannot reach it. As a result, shop/api fails 100 % of requests";
+    assert_eq!(shop.problem().impact, impact);
 }
 
 #[test]

@@ -96,6 +96,28 @@ fn a_replacement_that_fails_like_its_predecessor_is_not_blamed() {
 }
 
 #[test]
+fn a_problem_says_that_its_failing_container_was_replaced_until_the_requests_decide() {
+    for is_repaired in [true, false] {
+        let mut shop = busy_shop();
+        shop.hurt_customers();
+        shop.pass(60);
+        assert_eq!(shop.problem().impact, "");
+        shop.deploy(WEB);
+        if is_repaired {
+            shop.serve_outside(WEB, fast(8, 0));
+        }
+        shop.pass(6);
+        assert_eq!(
+            shop.problem().impact,
+            "shop/web has a new container, and the next requests will show whether that has helped"
+        );
+        shop.pass(40);
+        let impacts = Vec::from_iter(shop.problems().into_iter().map(|problem| problem.impact));
+        assert_eq!(impacts, if is_repaired { &[][..] } else { &[""] });
+    }
+}
+
+#[test]
 fn a_change_explains_only_impact_that_follows_at_once() {
     let bases: [(Incident, Basis); 3] = [
         (|shop| shop.deploy(WEB), Basis::Change),
