@@ -123,6 +123,12 @@ impl LogMemory {
         other
     }
 
+    /// Whether it has had no reading yet.
+    #[must_use]
+    pub fn is_blank(&self) -> bool {
+        self.coverage.is_none()
+    }
+
     /// The time of the last line that it knows. The next reading can begin there.
     #[must_use]
     pub fn last_line(&self) -> Option<Timestamp> {

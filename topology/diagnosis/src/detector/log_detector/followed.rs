@@ -91,6 +91,11 @@ impl FollowedLogs {
         if reading.lines.is_empty() && !reading.has_start {
             return None;
         }
+        let started_at = self.assigned.get(&log.container).and_then(|container| container.started_at);
+        if let Some(started_at) = started_at.filter(|_| reading.lines.is_empty() && log.memory.is_blank()) {
+            // An empty log shows that nothing has been usual since then.
+            log.memory.follow(&[], true, started_at.min(now.at).exact());
+        }
         // Lines can be missing before each part but the first.
         let mut parts = reading.lines.rchunks(LogRequest::PART_LINES_MAX as usize).rev();
         let mut part = parts.next().unwrap_or_default();

@@ -1,6 +1,7 @@
 //! Logs that explain a problem.
 
 use diagnosis::{LogReading, new_errors, unknowns};
+use topology::Timestamp;
 use topology::model::fact::ExitCause;
 use topology::model::kind::Kind;
 
@@ -92,6 +93,23 @@ fn a_new_error_is_announced_while_it_goes_on_and_is_no_problem() {
     assert_ne!(announced(&mut shop), "", "after a deployment and a restart of the peer");
     shop.pass(150);
     assert_eq!(announced(&mut shop), "");
+}
+
+#[test]
+fn a_log_that_was_empty_for_long_needs_no_time_to_be_learned() {
+    for (age_s, want) in [(3600, 1), (0, 0)] {
+        let mut shop = Shop::new();
+        let started_at = Timestamp(shop.now.at.0 - 1000 * age_s);
+        let silent = Service("a", "silent", 9);
+        shop.add(silent);
+        shop.change(silent, |container| container.started_at = Some(started_at));
+        shop.pass(10);
+        for _ in 0..150 {
+            (0..20).for_each(|_| shop.write(silent, "ERROR the queue is gone"));
+            shop.pass(2);
+        }
+        assert_eq!(new_errors(&shop.writer.cluster()).len(), want, "after {age_s} s");
+    }
 }
 
 #[test]
