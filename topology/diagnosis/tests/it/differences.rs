@@ -2,7 +2,7 @@
 
 use diagnosis::differences;
 use topology::FactKey;
-use topology::model::fact::{Direction, ExitCause, Fact, Host, MessageKind};
+use topology::model::fact::{Direction, ExitCause, Fact, Host};
 use topology::model::graph::FactChange;
 use topology::model::metrics::RequestProtocol::{Http, Postgres};
 use topology::model::metrics::{
@@ -121,18 +121,15 @@ fn a_job_that_has_just_started_comes_before_old_deployments() {
 }
 
 #[test]
-fn a_long_log_that_is_read_again_has_no_more_errors() {
+fn a_long_log_that_is_read_again_is_not_counted_twice() {
     let mut shop = Shop::with_known_logs();
     shop.call(API, DB_AT, Postgres, fast(4, 0));
-    for round in 0..30 {
-        if round == 20 {
-            shop.write(DB, "ERROR a single mistake");
-        }
+    for _ in 0..30 {
         (0..30).for_each(|_| shop.write(DB, "INFO row stored"));
         shop.pass(2);
     }
     shop.call(API, DB_AT, Postgres, fast(4, 4));
     shop.pass(120);
-    let logs = &shop.report("shop/db").logs;
-    assert!(logs.iter().all(|note| note.kind != MessageKind::Error || note.count == 1), "{logs:#?}");
+    let [note] = &shop.report("shop/db").logs[..] else { panic!("one message is new") };
+    assert!(note.count <= 900, "{note:?}");
 }

@@ -88,7 +88,7 @@ fn an_error_in_place_of_the_usual_message_is_a_failure_until_this_returns() {
 fn the_same_failure_is_noticed_a_second_time() {
     let log = [(WORK, 0..1000, 1), (ERROR, 1000..1200, 1), (WORK, 1200..2000, 1), (ERROR, 2000..4000, 1)];
     let times = failures(&log);
-    assert_eq!([1100, 1500, 2100, 3980].map(|time| times.contains(&time)), [true, false, true, true]);
+    assert_eq!([1100, 1500, 2060, 3980].map(|time| times.contains(&time)), [true, false, true, true]);
 }
 
 #[test]
