@@ -17,8 +17,8 @@ use testkit::wait::{ensure, wait_for};
 /// An address in the Internet. The lab's router has it.
 const OUTSIDE: &str = "203.0.113.9";
 
-/// A new table reports no connection as new in its first 10 s.
-const WARM_UP_SECONDS: i64 = 11;
+/// A new table reports no connection as new for 10 s after its probe has first seen connections.
+const WARM_UP_SECONDS: i64 = 12;
 
 /// Exit code of an incomplete response.
 const INCOMPLETE: i32 = 3;
@@ -141,14 +141,15 @@ fn run_service(docker: &Dockerd, name: &str, options: &[&str], port: u16) {
     docker.run_server(name, &[&own, options].concat(), port);
 }
 
-/// Waits until the tables of this many hosts respond, and reach back some seconds.
+/// Waits until the tables of this many hosts respond, and have recorded for some more seconds.
 fn wait_for_tables(host: &Host, hosts: u32, seconds: i64) {
+    let start = jiff::Timestamp::now().as_second();
     wait_for("the tables of all hosts", || {
         let response: Value =
             serde_json::from_str(&ask(host, "changes", &["--json"]).rows).map_err(|error| error.to_string())?;
         let second = |field: &str| Some(response[field].as_str()?.parse::<jiff::Timestamp>().ok()?.as_second());
         let known_since = second("knownSince").filter(|second| *second > 0);
-        let age = second("time").zip(known_since).map(|(now, since)| now - since);
+        let age = second("time").zip(known_since).map(|(now, since)| now - since.max(start));
         ensure(response["hosts"] == hosts && age >= Some(seconds), || response.to_string())
     });
 }
