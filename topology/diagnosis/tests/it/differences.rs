@@ -1,13 +1,13 @@
 //! The comparison of a period with the time before it, with and without a problem.
 
 use diagnosis::differences;
-use topology::FactKey;
 use topology::model::fact::{Direction, ExitCause, Fact, Host};
 use topology::model::graph::FactChange;
 use topology::model::metrics::RequestProtocol::{Http, Postgres};
 use topology::model::metrics::{
     ContainerMetrics, ContainerSample, ErrorCode, HostMetrics, MetricBlock, RequestCounts, RequestDetails,
 };
+use topology::{ContainerId, FactKey};
 
 use crate::shop::{ADMIN, API, DB, DB_AT, Incident, PAYMENT, Service, Shop, WEB, WORKER, after, fast, peer, texts};
 
@@ -118,6 +118,20 @@ fn a_job_that_has_just_started_comes_before_old_deployments() {
     assert_eq!(problem.suspects, ["shop/db", "shop/migrate"]);
     assert_eq!(texts(&problem.differences)[0], "shop/migrate has started, with the image migrate:1");
     assert!(shop.quotes().contains(&"INFO locking the table orders"));
+}
+
+#[test]
+fn the_change_that_is_in_effect_comes_before_the_one_that_it_has_undone() {
+    let deploy_and_roll_back: Incident = |shop| {
+        shop.deploy(ADMIN);
+        shop.pass(60);
+        let id = ContainerId::new("new-admin").unwrap();
+        shop.apply("a", FactChange::Remove(FactKey::Container(id)));
+        let at = shop.now.at;
+        shop.add(ADMIN);
+        shop.change(ADMIN, |admin| (admin.created_at, admin.started_at) = (at, Some(at)));
+    };
+    assert_eq!(differences_of(deploy_and_roll_back)[0], "shop/admin was replaced: image admin:2 → admin:1");
 }
 
 #[test]

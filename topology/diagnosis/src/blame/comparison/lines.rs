@@ -69,7 +69,8 @@ impl<'g> Line<'g> {
 pub(super) fn of_subject<'g>(graph: &'g Graph<'g>, subject: &'g Subject) -> Vec<Line<'g>> {
     let node = graph.node(subject);
     let mut lines = of_findings(subject, node);
-    lines.extend(node.changes.iter().map(|change| of_change(graph, subject, change)));
+    // Of equal lines the first one wins, and a newer change can have undone an older one.
+    lines.extend(node.changes.iter().rev().map(|change| of_change(graph, subject, change)));
     lines.extend(node.shifts.iter().filter_map(|shift| of_shift(subject, node, shift)));
     lines.extend(of_ended_traffic(graph, subject, node));
     // The replicas on other hosts log the same.
