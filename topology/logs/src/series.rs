@@ -164,6 +164,11 @@ impl Run {
         if further > expected { further * (further / expected).ln() - further + expected } else { 0.0 }
     }
 
+    /// Whether the message usually occurs within this time. Otherwise its usual occurrences would continue a run for ever.
+    fn is_usual_pause(&self, pause: SignedDuration) -> bool {
+        self.usual_bursts * pause.as_secs_f64() >= 1.0
+    }
+
     fn note(&mut self, time: Timestamp, is_frequent: bool) {
         self.messages = self.messages.saturating_add(1);
         if is_frequent {
@@ -176,7 +181,7 @@ impl Run {
     fn is_over(&self, time: Timestamp) -> bool {
         let length = time.duration_since(self.rhythm.first);
         let is_usual = if self.is_new || self.was_outage {
-            length > NEW_FOR && !self.was_outage
+            (length > NEW_FOR || self.is_usual_pause(time.duration_since(self.rhythm.last))) && !self.was_outage
         } else {
             let is_rare = f64::from(self.rhythm.bursts) < RUN_FACTOR * self.usual_bursts * length.as_secs_f64();
             length >= BURST && (is_rare || length > self.baseline)

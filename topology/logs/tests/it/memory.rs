@@ -60,6 +60,12 @@ fn a_usual_error_is_new_only_when_it_becomes_much_more_frequent() {
 }
 
 #[test]
+fn a_flood_of_a_usual_error_is_over_once_it_has_its_usual_pauses_again() {
+    let times = new_errors(&[(ERROR, 0..4000, 70), (ERROR, 2000..2200, 5)]);
+    assert!(times.contains(&2100) && times.iter().all(|time| *time < 2400), "{times:?}");
+}
+
+#[test]
 fn an_error_that_comes_every_ten_minutes_becomes_usual() {
     let log = [600, 1200, 1800, 2400, 3000, 3600].map(|start| (ERROR, start..start + 40, 10));
     let times = new_errors(&log);
