@@ -44,6 +44,8 @@ pub(crate) struct Inquiry {
     workload: String,
     /// The beginning of the problem.
     since: Timestamp,
+    /// That of the oldest problem whose subject it is. Its messages must stay beside a newer problem.
+    own_problem_since: Option<Timestamp>,
     /// Whether it is the subject or a suspect. Only then is it worth reading far back in a busy log.
     is_suspect: bool,
     /// Whether an init container holds it up. Its last line counts even if that is no error.
@@ -110,9 +112,11 @@ fn inquiries(round: Round<'_>, all: &[Diagnosis]) -> Vec<Inquiry> {
             let crash = crash_of(container, problem.since);
             Reverse((crash, is_party(&container.id), container.state.has_processes(), container.created_at))
         });
+        let own_problems = all.iter().map(|it| &it.problem).filter(|problem| problem.subject == name);
         Inquiry {
             workload,
             since: problem.since,
+            own_problem_since: own_problems.map(|problem| problem.since).min(),
             is_suspect: problem.subject == name || problem.suspects.contains(&name),
             is_waiting: problem.subject == name && problem.kind == Kind::Initializing,
             containers: containers.iter().take(LOGS_MAX).map(|container| container.id.clone()).collect(),
@@ -128,6 +132,7 @@ pub(super) struct Inquiries(BTreeMap<String, OpenInquiry>);
 #[derive(Debug)]
 struct OpenInquiry {
     since: Timestamp,
+    own_problem_since: Option<Timestamp>,
     asked_at: Duration,
     is_waiting: bool,
     logs: HashMap<ContainerId, Schedule>,
@@ -181,7 +186,8 @@ impl Inquiries {
 
     /// The time from which the messages of a workload can explain a current problem.
     pub(super) fn beginning_of(&self, workload: &str) -> Option<Timestamp> {
-        Some(beginning(self.0.get(workload)?.since))
+        let open = self.0.get(workload)?;
+        Some(beginning(open.own_problem_since.map_or(open.since, |own| own.min(open.since))))
     }
 
     fn open(&mut self, now: Moment, inquiry: &Inquiry) -> Option<&mut OpenInquiry> {
@@ -192,7 +198,8 @@ impl Inquiries {
         }
         let (since, mut logs) = known.map_or((inquiry.since, HashMap::new()), |known| (known.since, known.logs));
         logs.retain(|id, _| inquiry.containers.contains(id));
-        let open = OpenInquiry { since, asked_at: now.uptime, is_waiting: inquiry.is_waiting, logs };
+        let Inquiry { own_problem_since, is_waiting, .. } = *inquiry;
+        let open = OpenInquiry { since, own_problem_since, asked_at: now.uptime, is_waiting, logs };
         Some(self.0.entry(inquiry.workload.clone()).or_insert(open))
     }
 }

@@ -49,6 +49,19 @@ fn the_facts_have_the_class_of_the_last_words_and_only_the_detector_has_their_te
 }
 
 #[test]
+fn a_crash_keeps_its_last_words_if_a_later_problem_begins_beside_it() {
+    let mut shop = busy_shop();
+    shop.write(WORKER, "FATAL the upload has failed");
+    shop.exit(WORKER, 1, ExitCause::Unknown);
+    shop.pass(40);
+    shop.hurt_customers();
+    shop.pass(60);
+    let problems = shop.problems();
+    let crash = problems.iter().find(|problem| problem.subject == "shop/worker").unwrap();
+    assert!(problems.len() == 2 && crash.differences.iter().any(|it| it.log.is_some()), "{problems:#?}");
+}
+
+#[test]
 fn a_new_error_decides_between_suspects() {
     let effect = (API, "ERROR the request to a server has timed out");
     let cases: [(&[_], _); 5] = [
