@@ -135,6 +135,20 @@ fn the_change_that_is_in_effect_comes_before_the_one_that_it_has_undone() {
 }
 
 #[test]
+fn a_replacement_after_a_pause_is_not_also_listed_as_a_start() {
+    let stop_and_deploy: Incident = |shop| {
+        shop.exit(ADMIN, 0, ExitCause::Requested);
+        shop.pass(120);
+        shop.deploy(ADMIN);
+    };
+    let want = [
+        "shop/admin was replaced: image admin:1 → admin:2",
+        "shop/admin has ended with exit code 0, stopped on request",
+    ];
+    assert_eq!(differences_of(stop_and_deploy), want);
+}
+
+#[test]
 fn a_long_log_that_is_read_again_is_not_counted_twice() {
     let mut shop = Shop::with_known_logs();
     shop.call(API, DB_AT, Postgres, fast(4, 0));

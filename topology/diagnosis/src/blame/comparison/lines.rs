@@ -13,6 +13,7 @@ use topology::{HostId, Timestamp};
 use crate::blame::finding::Finding;
 use crate::blame::graph::{Graph, Node};
 use crate::blame::subject::Subject;
+use crate::closeness::is_just_before;
 use crate::wording::cut;
 
 /// The weights: of something that is often the cause, of something that can be, of an effect, and of a hint.
@@ -145,9 +146,12 @@ fn of_change<'g>(graph: &Graph<'_>, subject: &'g Subject, change: &Change) -> Li
     Line::new(subject, kind, change.at, text, weight)
 }
 
-/// `None` if a finding says the same.
+/// `None` if a finding or a change says the same.
 fn of_shift<'g>(subject: &'g Subject, node: &Node, shift: &Shift) -> Option<Line<'g>> {
+    let is_its_replacement =
+        |change: &Change| change.action == ChangeAction::Replaced && is_just_before(change.at, shift.at);
     let (kind, predicate, weight) = match &shift.kind {
+        ShiftKind::Started(_) if node.changes.iter().any(is_its_replacement) => return None,
         ShiftKind::Started(image) => {
             let is_routine = node.shifts.iter().any(|earlier| earlier.at < shift.at && earlier.kind == shift.kind);
             let image = if image.is_empty() { String::new() } else { format!(", with the image {image}") };
