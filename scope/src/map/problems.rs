@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use api::client::encoded;
 use api::map::Problems;
 use api::printable::{escaped, fitted};
-use diagnosis::{Problem, Severity};
+use diagnosis::{Difference, Problem, Severity};
 use node::probe::schedule::read_clocks;
 use serde_json::json;
 use topology::Timestamp;
@@ -85,7 +85,10 @@ fn lines(problem: &Problem, quotes: &Quotes, now: Timestamp) -> Vec<String> {
     let silence =
         problem.silence.iter().map(|silence| format!("          ({})", text(&super::silence::describe(silence, now))));
     let end_note = problem.end_note.iter().map(|note| format!("          ({})", text(note)));
-    let differences = quotes.lines(&problem.differences, |_| "          - ".to_owned());
+    let dated =
+        |difference: &Difference| Difference { text: difference.dated_text(problem.since), ..difference.clone() };
+    let differences = Vec::from_iter(problem.differences.iter().map(dated));
+    let differences = quotes.lines(&differences, |_| "          - ".to_owned());
     let list = |title: &str, names: &[String], separator: &str| {
         (names.len() > 1).then(|| format!("          {title}: {}", text(&names.join(separator))))
     };

@@ -1,9 +1,12 @@
 //! A difference between two periods: one line of the evidence for a problem, or for "something feels wrong since ten".
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::model::rfc3339;
+use crate::model::units::age;
 use crate::{ContainerId, HostId, Timestamp};
 
 /// Something about a workload or a host that is not as it was before.
@@ -24,6 +27,17 @@ pub struct Difference {
     /// The message that it is about. Its host gives it to callers with the role `logs`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log: Option<QuotedLog>,
+}
+
+impl Difference {
+    /// Its text for a list without times. If it is at least a minute older than the beginning of its problem, the text says so.
+    #[must_use]
+    pub fn dated_text(&self, beginning: Timestamp) -> String {
+        match self.since.seconds_until(beginning) {
+            ..60 => self.text.clone(),
+            seconds => format!("{} ({} earlier)", self.text, age(Duration::from_secs(seconds))),
+        }
+    }
 }
 
 /// The kinds of a [`Difference`].
@@ -52,4 +66,23 @@ pub struct QuotedLog {
     pub container: ContainerId,
     /// Identifies the message.
     pub quote: u64,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_difference_from_well_before_its_problem_has_its_age() {
+        let change = Difference {
+            subject: "db".to_owned(),
+            kind: DifferenceKind::Change,
+            since: Timestamp(100_000),
+            text: "db was replaced".to_owned(),
+            weight: 1,
+            log: None,
+        };
+        let texts = [0, 150_000, 520_000].map(|beginning| change.dated_text(Timestamp(beginning)));
+        assert_eq!(texts, ["db was replaced", "db was replaced", "db was replaced (7 min earlier)"]);
+    }
 }

@@ -238,7 +238,7 @@ fn text(message: &Message) -> String {
 
 /// The headline, and the suspects and the differences of an open problem. They have no text from logs.
 fn with_evidence(message: &Message) -> String {
-    let Problem { suspects, differences, until, .. } = &message.problem;
+    let Problem { suspects, differences, since, until, .. } = &message.problem;
     if until.is_some() {
         return headline(message);
     }
@@ -246,7 +246,7 @@ fn with_evidence(message: &Message) -> String {
     if suspects.len() > 1 {
         title += &format!("\nSuspects: {}", one_line(&suspects.join(", ")));
     }
-    with_list(title, differences.iter().map(|difference| one_line(&difference.text)))
+    with_list(title, differences.iter().map(|difference| one_line(&difference.dated_text(*since))))
 }
 
 fn with_list(title: String, lines: impl Iterator<Item = String>) -> String {
