@@ -80,6 +80,8 @@ struct Replica {
     troubles: BTreeMap<(Level, Impact), Trouble>,
     /// The time of its first request.
     began_at: Duration,
+    /// The time of its slowest response. Unlike the past of its call, it also grows during a symptom.
+    slowest_micros: u64,
 }
 
 /// An impact of at least some level.
@@ -285,6 +287,7 @@ impl Call {
             recent: period_of([replica], from, time),
             of_all_replicas: period_of(self.replicas.values(), from, time),
             usual,
+            slowest_micros: replica.slowest_micros,
             protocol: self.protocol,
         };
         // After a repair, the window is still bad, and a busy server still has its usual errors.
@@ -391,6 +394,7 @@ impl Call {
 
 impl Replica {
     fn take(&mut self, counts: &RequestCounts, now: Duration) {
+        self.slowest_micros = counts.latency.percentile(100).unwrap_or_default().max(self.slowest_micros);
         match self.recent.back_mut() {
             Some((at, sum)) if *at == now => sum.add(counts),
             _ => self.recent.push_back((now, counts.clone())),

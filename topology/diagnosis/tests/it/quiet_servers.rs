@@ -115,6 +115,28 @@ fn a_usual_long_poll_is_no_problem_when_the_visitors_have_left() {
 }
 
 #[test]
+fn new_long_polls_are_no_problem_once_the_first_has_its_response() {
+    for waiting in [1, 3] {
+        let mut shop = Shop::new();
+        shop.serve_outside(WEB, fast(8, 0));
+        shop.pass(80);
+        let mut wait = |seconds_max: u64| {
+            for seconds in (2..seconds_max).step_by(2) {
+                let details = RequestDetails { waiting, waited_micros: seconds * 1_000_000, ..Default::default() };
+                shop.serve_outside(WEB, RequestCounts { details, ..fast(2, 0) });
+                shop.pass(2);
+            }
+            let lines = shop.lines();
+            shop.serve_outside(WEB, after(waiting, 1000 * seconds_max));
+            shop.pass(2);
+            lines.concat()
+        };
+        let last_polls = Vec::from_iter((0..8).map(|_| wait(44)).skip(1));
+        assert_eq!(last_polls, [""; 7], "{waiting}");
+    }
+}
+
+#[test]
 fn a_scanner_or_some_slower_pages_are_no_problem_but_a_refused_key_is() {
     let status = |number| RequestCounts::of_responses(8, ErrorCode { protocol: Http, number });
     for (visit, want) in [(status(404), ""), (after(1, 400), ""), (status(403), "Warning web rejecting []")] {

@@ -59,6 +59,8 @@ pub(super) struct Comparison<'a> {
     pub(super) recent: Period,
     pub(super) of_all_replicas: Period,
     pub(super) usual: &'a Period,
+    /// The time of the slowest response of this replica.
+    pub(super) slowest_micros: u64,
     pub(super) protocol: RequestProtocol,
 }
 
@@ -151,8 +153,12 @@ impl Comparison<'_> {
         } else {
             self.polls_per_second_max().max(1.0) * WINDOW.as_secs_f64()
         };
-        let is_deviation = f64::from(count) > 2.0 * usual_count && (has_stalled || is_crowd);
         let is_hang = f64::from(count) > polls_max || (count > 1 && self.responds_to_nothing());
+        // A long poll that is newer than the past shows what it is by its first response.
+        let are_polls = !is_hang
+            && !self.protocol.has_no_long_polls()
+            && self.newest.details.waited_micros <= 2 * self.slowest_micros;
+        let is_deviation = f64::from(count) > 2.0 * usual_count && ((has_stalled && !are_polls) || is_crowd);
         is_deviation.then(|| Level::gross_if(has_stalled && is_hang))
     }
 
