@@ -149,6 +149,22 @@ fn a_replacement_after_a_pause_is_not_also_listed_as_a_start() {
 }
 
 #[test]
+fn the_second_frequent_message_of_a_log_is_called_another_one() {
+    let messages = ["INFO the mail is rendered", "INFO sending a reminder now"];
+    let mut shop = Shop::with_known_logs();
+    let start = shop.now.at;
+    for pause in [[100; 4], [6; 4], [6; 4], [6; 4]].concat() {
+        for text in messages {
+            shop.write(DB, text);
+            shop.pass(pause);
+        }
+    }
+    let found = differences(&shop.writer.cluster(), start..=shop.now.at, None);
+    let is_it = |text: &&str| text.starts_with("shop/db logged another message") && text.contains(" an hour");
+    assert!(texts(&found).iter().any(is_it), "{found:#?}");
+}
+
+#[test]
 fn a_long_log_that_is_read_again_is_not_counted_twice() {
     let mut shop = Shop::with_known_logs();
     shop.call(API, DB_AT, Postgres, fast(4, 0));

@@ -62,7 +62,8 @@ impl<'g> Line<'g> {
     pub(super) fn texts(&self) -> impl Iterator<Item = String> {
         let text = &self.difference.text;
         let articles = [" another ", " a third "].into_iter().filter(|_| self.difference.log.is_some());
-        let others = articles.map(|article| text.replacen(" an ", " a ", 1).replacen(" a ", article, 1));
+        let first_article = if text.contains(" an error") { " an " } else { " a " };
+        let others = articles.map(move |article| text.replacen(first_article, article, 1));
         [text.clone()].into_iter().chain(others)
     }
 }
