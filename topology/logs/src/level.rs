@@ -12,9 +12,11 @@ use crate::pattern;
 const WORDS_MAX: usize = 8;
 const PREFIX_BYTES_MAX: usize = 160;
 
-/// Prefixes in which one character is the level: those of Kubernetes (klog), Redis, and etcd before 3.5.
+/// Prefixes in which one character is the level: those of Kubernetes (klog), Redis, Gitea, and etcd before 3.5.
 static LETTER_PREFIX: LazyLock<Regex> = LazyLock::new(|| {
-    pattern(r"^[IWEF]\d{4} \d\d:|^\d+:[MSCX] \d+ \w+ \d+ [\d:.]+ [.*#-] |^[\d-]+ [\d:.]+ [DINWEC] \| ")
+    pattern(
+        r"^[IWEF]\d{4} \d\d:|^\d+:[MSCX] \d+ \w+ \d+ [\d:.]+ [.*#-] |^[\d-]+ [\d:.]+ [DINWEC] \| |^[\d/]+ [\d:]+ \S+ \[[DIWEF]\] ",
+    )
 });
 
 /// The priority that the syslogd of `BusyBox` writes after the time and the host name. Many programs give errors the lower ones too.
@@ -82,7 +84,7 @@ impl Level {
     /// The level in the prefix of a plain line.
     pub(crate) fn of_text(text: &str) -> Option<Self> {
         if let Some(prefix) = LETTER_PREFIX.find(text.as_bytes()) {
-            let is_letter = |byte: &&u8| !b" |".contains(byte);
+            let is_letter = |byte: &&u8| !b" |]".contains(byte);
             let letter = prefix.as_bytes().first().filter(|first| first.is_ascii_uppercase());
             return Self::of_letter(*letter.or_else(|| prefix.as_bytes().iter().rfind(is_letter))?);
         }

@@ -121,6 +121,11 @@ fn a_line_without_a_level_is_an_error_only_if_it_reports_a_failure() {
         ("write failed: 0 bytes left", true),
         ("Done. PASS=24 WARN=0 ERROR=0 SKIP=0", false),
         ("24 passed, 0 failed", false),
+        (
+            "2027/01/05 21:04:04 HTTPRequest [I] router: completed GET /.env for 10.0.0.2:377, 404 Not Found in 4ms",
+            false,
+        ),
+        ("2027/01/05 21:04:04 cmd/web.go:205:serveInstalled() [E] the lock is taken", true),
         ("command exited without error", false),
         (r#"{"request":"GET /explore?level=error HTTP/2.0","status":200}"#, false),
     ];
