@@ -3,7 +3,9 @@
 mod controls;
 mod logs;
 mod requests;
+mod saturated;
 mod sites;
+mod under_load;
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -16,10 +18,11 @@ fn main() -> ExitCode {
     match arguments.join(" ").as_str() {
         "controls" => controls::measure(setting("KEYS", 500), setting("LOG_MB", 200)),
         "logs" => logs::measure(duration(180)),
-        "requests" => requests::measure(duration(10), setting("PAIRS", 10) as usize),
+        "requests" => requests::measure(duration(2), setting("ROUNDS", 5), setting("ROWS", u64::MAX) as usize),
         "sites" => sites::measure(duration(120)),
+        "under-load" => under_load::measure(),
         _ => {
-            eprintln!("usage: scripts/probe-cost.sh controls|logs|requests|sites");
+            eprintln!("usage: scripts/probe-cost.sh controls|logs|requests|sites|under-load");
             return ExitCode::FAILURE;
         }
     }

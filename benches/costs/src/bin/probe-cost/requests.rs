@@ -1,137 +1,103 @@
-//! Measures how much a peer with default settings slows down a saturated application. Runs with and without the peer alternate.
+//! Measures what a saturated nginx loses to a peer, and to each of its sources. Each run with a peer lies between two runs without one.
 //!
-//! Client and server share one host, so the peer sees each packet at both ends.
+//! No other peer may run on the machine, because its eBPF programs would slow down the runs without a peer too.
 
-use std::fs;
+use std::collections::BTreeMap;
+use std::thread::sleep;
 use std::time::Duration;
 
 use costs::quantile;
-use testkit::hosts::host::Host;
 use testkit::hosts::lab::Lab;
-use testkit::peers::peer::Peer;
-use testkit::process::Process;
-use testkit::wait::{ensure, wait_for};
+use testkit::peers::peer;
 
-const NGINX: &str = "daemon off; pid /run/nginx.pid; events {}
-    http { access_log off; keepalive_requests 1000000000;
-        server { listen 80; root /run; location = / { return 200 ok; } } }";
+use crate::saturated::{LOADS, Load, Run, SaturatedHost};
 
-const WRK_REPORT: &str = "done = function(all, latency)
-    print(all.requests / all.duration * 1e6, latency:percentile(99) / 1e3)
-end";
+/// A new peer reads the whole host, and loads its eBPF programs.
+const START: Duration = Duration::from_secs(3);
 
-/// The title of each load, and a script that runs for about `$T` seconds. Its last line has the requests per second, and their p99 in ms.
-const LOADS: [(&str, &str); 4] = [
-    ("nginx, small requests", "wrk -t 1 -d $T -s /run/report.lua -c 50 http://127.0.0.1/"),
-    ("nginx, new connections", "wrk -t 1 -d $T -s /run/report.lua -c 50 -H 'Connection: close' http://$HOST:8080/"),
-    ("nginx, files of 8 MB", "wrk -t 1 -d $T -s /run/report.lua -c 2 http://127.0.0.1/large"),
-    ("Redis, small requests", "redis-benchmark -t get -n $((T * 50000)) --csv | awk -F '\"' '{ print $4, $14 }'"),
+/// A row of the table.
+struct Setup {
+    title: &'static str,
+    flags: &'static [&'static str],
+    /// The seconds of load before the measurement, which use up the bursts of all budgets.
+    warm_up_secs: u64,
+    /// Whether its source needs eBPF. Its loss is then the difference to [`TRACER`].
+    is_beside_tracer: bool,
+}
+
+const TRACER: &str = "the tracer";
+
+const fn setup(title: &'static str, flags: &'static [&'static str]) -> Setup {
+    Setup { title, flags, warm_up_secs: 0, is_beside_tracer: false }
+}
+
+const SETUPS: [Setup; 8] = [
+    setup("all sources, in the first seconds", &[]),
+    Setup { warm_up_secs: 20, ..setup("all sources, after 20 seconds", &[]) },
+    Setup { is_beside_tracer: true, ..setup("`names`", &["--no-requests", "--no-conntrack"]) },
+    Setup { is_beside_tracer: true, ..setup("`requests`", &["--no-names", "--no-conntrack"]) },
+    Setup { is_beside_tracer: true, ..setup("`conntrack`", &["--no-names", "--no-requests"]) },
+    setup(TRACER, &["--no-names", "--no-requests", "--no-conntrack"]),
+    setup("without eBPF, and with all four off", &["--no-ebpf", "--no-names", "--no-conntrack"]),
+    setup("all sources without eBPF", &["--no-ebpf"]),
 ];
 
-/// A new peer reads the whole host, and its sources may exceed their budgets for a moment.
-const WARM_UP: Duration = Duration::from_secs(4);
-
-#[derive(Clone, Copy, Default)]
-struct Run {
-    per_second: f64,
-    p99_ms: f64,
-}
-
-/// Two runs of one load.
-struct Pair {
-    alone: Run,
-    observed: Run,
-}
-
-pub(crate) fn measure(duration: Duration, pairs: usize) {
-    assert!(pairs > 1, "a spread needs at least two PAIRS");
+pub(crate) fn measure(duration: Duration, rounds: u64, rows: usize) {
     let lab = Lab::named("probe-cost.requests");
-    let host = lab.host("alpha");
-    let _servers = start_servers(&host);
-    let mut results = LOADS.map(|_| Vec::new());
-    for number in 0..pairs {
-        eprintln!("pair {} of {pairs}", number + 1);
-        // The order alternates, so that a drift of the machine's speed does not count as a loss.
-        let earlier = number.is_multiple_of(2).then(|| run_all(&host, number, duration));
-        let peer = Peer::launch(&host, &[]);
-        peer.api().wait_source("ebpf", &["ok"]);
-        peer.api().wait_source("requests", &["ok"]);
-        let observed = run_all(&host, number, duration);
-        for source in ["requests", "names", "conntrack"] {
-            eprintln!("the source `{source}`: {}", peer.api().source(source).expect("the peer runs"));
+    let host = SaturatedHost::start(lab.host("alpha"), "return 200 ok;");
+    let old = std::env::var("OLD").ok().filter(|old| !old.is_empty()).map(|old| ("old", old));
+    let builds = Vec::from_iter(old.into_iter().chain([("new", peer::program())]));
+    let setups = &SETUPS[..rows.min(SETUPS.len())];
+    let mut columns = Vec::new();
+    for load @ (title, _) in LOADS {
+        let mut losses = vec![BTreeMap::<&str, Vec<f64>>::new(); builds.len()];
+        host.run(load, duration);
+        let mut alone = vec![host.run(load, duration)];
+        for round in 1..=rounds {
+            for setup in setups {
+                for ((build, program), losses) in builds.iter().zip(&mut losses) {
+                    let observed = run_with_peer(&host, program, setup, load, duration);
+                    let before = alone[alone.len() - 1];
+                    let after = host.run(load, duration);
+                    alone.push(after);
+                    let loss = 100.0 * (1.0 - before.steps.midpoint(after.steps) / observed.steps);
+                    eprintln!("{title}, round {round} of {rounds}, {build}, {}: {loss:.1} %", setup.title);
+                    losses.entry(setup.title).or_default().push(loss);
+                }
+            }
         }
-        drop(peer);
-        let alone = earlier.unwrap_or_else(|| run_all(&host, number, duration));
-        for (load, pairs) in results.iter_mut().enumerate() {
-            pairs.push(Pair { alone: alone[load], observed: observed[load] });
-        }
+        let micros = quantile(&Vec::from_iter(alone.iter().map(|run| run.micros)), 0.5);
+        println!("{title}: without a peer, a request takes {micros:.1} µs");
+        columns.extend(builds.iter().zip(losses).map(|((build, _), losses)| (format!("{title}, {build}"), losses)));
     }
-    println!(
-        "| load | requests/s without a peer | loss, % | its range | p99 without a peer, ms | p99 with a peer, ms |"
-    );
-    println!("|{}", " --- |".repeat(6));
-    LOADS.iter().zip(&results).for_each(|((title, _), pairs)| print_row(title, pairs));
+    print_table(setups, &columns);
 }
 
-fn start_servers(host: &Host) -> [Process; 2] {
-    for (name, text) in [("nginx.conf", NGINX), ("report.lua", WRK_REPORT), ("large", &"x".repeat(8_000_000))] {
-        fs::write(host.namespaces().path(&format!("/run/{name}")), text).expect("/run has room");
+fn run_with_peer(host: &SaturatedHost, program: &str, setup: &Setup, load: Load, duration: Duration) -> Run {
+    let mut peer = host.launch(program, setup.flags);
+    sleep(START);
+    if setup.warm_up_secs > 0 {
+        host.run(load, Duration::from_secs(setup.warm_up_secs));
     }
-    // Like a published port of Docker, this causes events of conntrack for each connection.
-    host.run("sh", &["-c", "iptables -t nat -A OUTPUT -p tcp --dport 8080 -j DNAT --to-destination :80"]);
-    let scripts =
-        ["exec nginx -e stderr -c /run/nginx.conf", "exec -a redis-server redis-check-rdb --save '' >/dev/null"];
-    let servers = scripts.map(|script| {
-        let mut command = host.namespaces().command("bash");
-        command.args(["-c", script]);
-        Process::spawn(command)
-    });
-    wait_for("the servers", || {
-        let listening = host.run("ss", &["-Hltn"]);
-        ensure(listening.contains(":80 ") && listening.contains(":6379 "), || listening)
-    });
-    servers
+    let run = host.run(load, duration);
+    assert!(peer.process().status().is_none(), "the peer has ended: {}", peer.output());
+    drop(peer);
+    // The kernel removes the programs a moment later.
+    sleep(Duration::from_millis(300));
+    run
 }
 
-/// Each pair begins with another load, so that no load always meets the same phase of the sampling.
-fn run_all(host: &Host, first: usize, duration: Duration) -> [Run; LOADS.len()] {
-    run(host, first % LOADS.len(), WARM_UP);
-    let mut runs = [Run::default(); LOADS.len()];
-    for load in (0..LOADS.len()).cycle().skip(first).take(LOADS.len()) {
-        runs[load] = run(host, load, duration);
+/// Each cell has the median and the range.
+fn print_table(setups: &[Setup], columns: &[(String, BTreeMap<&str, Vec<f64>>)]) {
+    let titles = Vec::from_iter(columns.iter().map(|(title, _)| title.as_str()));
+    println!("\n| loss of nginx, % | {} |", titles.join(" | "));
+    println!("|{}", " --- |".repeat(1 + columns.len()));
+    for setup in setups {
+        let cell = |(_, losses): &(String, BTreeMap<&str, Vec<f64>>)| {
+            let base = losses.get(TRACER).filter(|_| setup.is_beside_tracer).map_or(0.0, |all| quantile(all, 0.5));
+            let [median, min, max] = [0.5, 0.0, 1.0].map(|share| quantile(&losses[setup.title], share) - base);
+            format!("{median:.1} ({min:.0} to {max:.0})")
+        };
+        println!("| {} | {} |", setup.title, Vec::from_iter(columns.iter().map(cell)).join(" | "));
     }
-    runs
-}
-
-fn run(host: &Host, load: usize, duration: Duration) -> Run {
-    let (title, script) = LOADS[load];
-    let output = host.run("bash", &["-c", &format!("T={}; HOST={}; {script}", duration.as_secs(), host.address())]);
-    assert!(!output.contains("Non-2xx"), "{title} has failed: {output}");
-    let fields = output.lines().last().unwrap_or_default().split_whitespace();
-    match Vec::from_iter(fields.flat_map(str::parse))[..] {
-        [per_second, p99_ms] => Run { per_second, p99_ms },
-        _ => panic!("{title} has printed no result: {output}"),
-    }
-}
-
-/// The loss is a mean with two standard errors, because a median would hide the periods in which a sampling peer counts.
-fn print_row(title: &str, pairs: &[Pair]) {
-    let column = |of: fn(&Pair) -> f64| Vec::from_iter(pairs.iter().map(of));
-    let range = |values: &[f64], decimals| {
-        format!("{:.decimals$} to {:.decimals$}", quantile(values, 0.0), quantile(values, 1.0))
-    };
-    let with_range = |values: &[f64]| format!("{:.2} ({})", quantile(values, 0.5), range(values, 2));
-
-    let losses = column(|pair| 100.0 * (1.0 - pair.observed.per_second / pair.alone.per_second));
-    let count = losses.len() as f64;
-    let mean = losses.iter().sum::<f64>() / count;
-    let variance = losses.iter().map(|loss| (loss - mean).powi(2)).sum::<f64>() / (count - 1.0);
-    println!(
-        "| {title} | {:.0} | {mean:.1} ± {:.1} | {} | {} | {} |",
-        quantile(&column(|pair| pair.alone.per_second), 0.5),
-        2.0 * (variance / count).sqrt(),
-        range(&losses, 0),
-        with_range(&column(|pair| pair.alone.p99_ms)),
-        with_range(&column(|pair| pair.observed.p99_ms)),
-    );
 }
