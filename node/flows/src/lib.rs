@@ -49,4 +49,4 @@ pub use process::{ClockReading, ProcessRow, ProcessTable};
 pub use spare_room::free_spare_room;
 pub use totals::{TcpInfo, TrafficTotals};
 pub use tracker::{FLOWS_MAX, InternetTest, PROCESS_WAIT_MAX, Tracker};
-pub use translation::{AddressTranslation, LikelyTranslation, NoTranslations, TranslationLookup};
+pub use translation::{AddressTranslation, SocketAddresses, TranslationLookup};

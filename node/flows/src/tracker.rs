@@ -14,6 +14,7 @@ mod udp_flows;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use topology::Timing;
 use topology::cluster::aggregates::{AggregatedAddresses, is_aggregate};
@@ -22,7 +23,7 @@ use topology::model::metrics::FlowMetrics;
 use topology::{FactKey, Netns, Timestamp};
 
 use crate::translation::RemoteEnd;
-use crate::{ClockReading, ClosedUdpSocket, RoundInput, SocketCookie, Task};
+use crate::{ClockReading, ClosedUdpSocket, RoundInput, SocketCookie, Task, free_spare_room};
 use ancestry::Ancestry;
 use ended::WaitingEnd;
 use external_addresses::ExternalAddresses;
@@ -33,19 +34,20 @@ use open::ScannedNamespace;
 pub use ended::PROCESS_WAIT_MAX;
 pub use flow_table::{FLOWS_MAX, InternetTest};
 
+/// A closed UDP socket waits this long for the dump that lists its flow. Conntrack keeps a short flow for the same time.
+const CLOSED_UDP_KEPT: Duration = Duration::from_secs(30);
+
 /// The flows of this host. See the crate's documentation for how connections are counted.
 #[derive(Default)]
 pub struct Tracker {
     namespaces: BTreeMap<Netns, NamespaceSockets>,
     /// UDP flows without a connected socket. If both ends of a flow are on this host, each end has its own entry.
     udp_flows: BTreeMap<(Netns, Direction, SocketKey), CountedConnection>,
-    /// The processes of the UDP sockets that were closed since the flows were last listed.
-    closed_udp: HashMap<(Netns, u16), Arc<Task>>,
+    /// The UDP sockets that were closed lately, each with its process and the time of its report.
+    closed_udp: HashMap<(Netns, u16), (Arc<Task>, Instant)>,
     flows: FlowTable,
     ancestry: Ancestry,
     waiting: Vec<WaitingEnd>,
-    /// Namespaces with new connections. Conntrack may still report address translations for these connections.
-    awaiting_translation: BTreeSet<Netns>,
     processes_version: Option<u64>,
     external_addresses: ExternalAddresses,
     /// Ended connections are divided among the servers behind one address. Rounding can leave some connections over,
@@ -69,7 +71,6 @@ impl Tracker {
     /// Takes everything that the sources found in a round.
     pub fn take(&mut self, mut round: RoundInput<'_>) {
         self.is_cut = false;
-        self.awaiting_translation.clear();
         self.update_namespaces(&mut round);
         // When a process ends, its connections end too. Its flows must go to its successor (see [`Ancestry`]) before
         // the reports of these connections are counted.
@@ -87,9 +88,13 @@ impl Tracker {
     }
 
     /// Takes UDP sockets that have been closed. A DNS query ends before any scan, so only they show its process.
-    pub fn note_closed_udp(&mut self, sockets: Vec<ClosedUdpSocket>) {
+    pub fn note_closed_udp(&mut self, sockets: Vec<ClosedUdpSocket>, now: Instant) {
+        self.closed_udp.retain(|_, (_, at)| now.saturating_duration_since(*at) < CLOSED_UDP_KEPT);
+        free_spare_room(&mut self.closed_udp);
         let room = FLOWS_MAX.saturating_sub(self.closed_udp.len());
-        self.closed_udp.extend(sockets.into_iter().take(room).map(|socket| ((socket.netns, socket.port), socket.task)));
+        for socket in sockets.into_iter().take(room) {
+            self.closed_udp.insert((socket.netns, socket.port), (socket.task, now));
+        }
     }
 
     /// Forgets a namespace with all its flows. Needed when the kernel has given the number of an ended namespace to a new
@@ -136,13 +141,6 @@ impl Tracker {
     /// The processes of the ended connections that wait.
     pub fn awaited_tasks(&self) -> impl Iterator<Item = &Task> {
         self.waiting.iter().filter_map(|waiting| waiting.ended.task.as_deref())
-    }
-
-    /// Namespaces with new connections whose address translation may be known in the next round. So the next round must
-    /// contain the sockets of these namespaces, even if the sockets have not changed.
-    #[must_use]
-    pub fn awaiting_translation(&self) -> &BTreeSet<Netns> {
-        &self.awaiting_translation
     }
 
     /// Whether connections were opened or closed since the last call.
@@ -280,10 +278,8 @@ impl Tracker {
         if !moved.is_empty() {
             let listed = self.namespaces.values_mut().flat_map(|namespace| namespace.connections.values_mut());
             let waiting = self.waiting.iter_mut().filter_map(|waiting| waiting.listed.as_mut());
-            let counted = listed
-                .map(|connection| &mut connection.counted)
-                .chain(self.udp_flows.values_mut())
-                .chain(waiting.map(|listed| &mut listed.counted));
+            let counted =
+                listed.map(|connection| &mut connection.counted).chain(self.udp_flows.values_mut()).chain(waiting);
             for connection in counted {
                 if let Some(new) = moved.get(&connection.flow) {
                     connection.flow = *new;

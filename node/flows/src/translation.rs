@@ -13,61 +13,52 @@ pub struct AddressTranslation {
     pub destination: SocketAddr,
 }
 
-/// The translation of connections whose client port is unknown.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LikelyTranslation {
-    /// The connections are not translated.
-    Untranslated,
-    /// All connections have this translation.
-    As(AddressTranslation),
-    /// The connections have several translations, each with its number of recent connections. No number is 0.
-    Several(Vec<(AddressTranslation, u32)>),
-    /// The connections seem to be untranslated, but the newest conntrack entries were not searched yet.
-    NotYet,
+impl AddressTranslation {
+    /// The same translation with the client port 0.
+    #[must_use]
+    pub fn without_client_port(mut self) -> Self {
+        self.source.set_port(0);
+        self
+    }
 }
 
-/// Looks up the address translation of connections.
+/// A connection, as one of its sockets sees it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct SocketAddresses {
+    /// TCP, UDP or SCTP.
+    pub protocol: Protocol,
+    /// Outgoing for the socket of the client.
+    pub direction: Direction,
+    /// The address of this socket.
+    pub local: SocketAddr,
+    /// The address of the other end, as this socket knows it.
+    pub remote: SocketAddr,
+}
+
+impl SocketAddresses {
+    /// What all connections of this client to this server have in common: the same addresses, with the client port 0.
+    #[must_use]
+    pub fn without_client_port(mut self) -> Self {
+        match self.direction {
+            Direction::Outgoing => self.local.set_port(0),
+            Direction::Incoming => self.remote.set_port(0),
+        }
+        self
+    }
+}
+
+/// Looks up the address translation of connections. A connection without a result is not translated, as far as is known.
 pub trait TranslationLookup {
-    /// The translation of a connection. `local` and `remote` are the addresses of the client's socket.
-    fn outgoing(&self, protocol: Protocol, local: SocketAddr, remote: SocketAddr) -> Option<AddressTranslation>;
+    /// Asks the kernel, which knows a connection from its first packet until at least ten seconds after its end. This takes some
+    /// microseconds, so the tracker asks only once for a connection.
+    fn ask(&self, socket: SocketAddresses) -> Option<AddressTranslation>;
 
-    /// The translation of a connection. `local` and `remote` are the addresses of the server's socket.
-    fn incoming(&self, protocol: Protocol, local: SocketAddr, remote: SocketAddr) -> Option<AddressTranslation>;
+    /// The translation in the last dump of the kernel's table.
+    fn dumped(&self, socket: SocketAddresses) -> Option<AddressTranslation>;
 
-    /// The translation of connections from any port of `local` to `remote`.
-    fn likely_outgoing(&self, protocol: Protocol, local: IpAddr, remote: SocketAddr) -> LikelyTranslation;
-
-    /// The translation of connections from any port of `remote` to `local`.
-    fn likely_incoming(&self, protocol: Protocol, local: SocketAddr, remote: IpAddr) -> LikelyTranslation;
-
-    /// A counter that grows when earlier responses may be outdated.
-    fn generation(&self) -> u64;
-}
-
-/// Used while the host's translations are unknown.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct NoTranslations;
-
-impl TranslationLookup for NoTranslations {
-    fn outgoing(&self, _: Protocol, _: SocketAddr, _: SocketAddr) -> Option<AddressTranslation> {
-        None
-    }
-
-    fn incoming(&self, _: Protocol, _: SocketAddr, _: SocketAddr) -> Option<AddressTranslation> {
-        None
-    }
-
-    fn likely_outgoing(&self, _: Protocol, _: IpAddr, _: SocketAddr) -> LikelyTranslation {
-        LikelyTranslation::Untranslated
-    }
-
-    fn likely_incoming(&self, _: Protocol, _: SocketAddr, _: IpAddr) -> LikelyTranslation {
-        LikelyTranslation::Untranslated
-    }
-
-    fn generation(&self) -> u64 {
-        0
-    }
+    /// The translations that the last dump has for any port of this client, each [without this
+    /// port](AddressTranslation::without_client_port) and with its number of connections.
+    fn dumped_for_any_port(&self, socket: SocketAddresses) -> Vec<(AddressTranslation, u32)>;
 }
 
 /// The remote end of a flow, with its real address instead of the translated one.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
+use connections::conntrack;
 use probe::orchestrators::kubernetes::Kubernetes;
 use probe::orchestrators::swarm::Swarm;
 use probe::schedule::EarlyRoundTrigger;
@@ -57,6 +58,7 @@ pub(crate) fn start(
         host::Config { proc_root: root.clone(), name: config.hostname.clone(), services: config.services.clone() };
     let names = names::Config { signals: signals.clone(), own_names, ..names::Config::new(root.clone()) };
     let channels = connections::ConnectionProbeChannels {
+        conntrack: start_conntrack(config, &updates, &connection_trigger, tasks),
         names: Arc::new(names.received.clone()),
         updates: updates.clone(),
         processes: processes.clone(),
@@ -132,6 +134,25 @@ pub(crate) fn start(
         tasks.adopt_thread(docker::spawn(docker.clone(), daemon, channels.clone(), tasks.stop())?);
     }
     Ok(())
+}
+
+/// Starts the source `conntrack`. Its first round triggers one of the connections probe, which waits for it.
+fn start_conntrack(
+    config: &ProbeConfig,
+    updates: &probe::UpdateSender,
+    connection_trigger: &EarlyRoundTrigger,
+    tasks: &mut Tasks,
+) -> watch::Receiver<conntrack::LatestSnapshot> {
+    let (snapshots, latest) = watch::channel(None);
+    if config.sources.conntrack {
+        let root = config.proc_root.clone();
+        tasks.spawn(conntrack::spawn(root, snapshots, connection_trigger.clone(), updates.clone(), tasks.stop()));
+    } else {
+        snapshots.send_replace(Some(Arc::default()));
+        let reason = format!("switched off by --no-conntrack: {}", conntrack::MISSING_WITHOUT_CONNTRACK);
+        tasks.spawn(report_disabled_source(updates.clone(), SourceId::Conntrack, reason));
+    }
+    latest
 }
 
 /// Starts the sources `limits`, `requests`, `settings` and `certificates`. They read the facts of the other sources.

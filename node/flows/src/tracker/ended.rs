@@ -14,11 +14,11 @@ use super::namespace::ListedConnection;
 use super::{Tracker, flow_key, likely_flow, listeners_flow};
 use crate::translation::RemoteEnd;
 use crate::{
-    ClockReading, EndSource, EndedConnections, LikelyTranslation, RoundInput, SocketCookie, TcpInfo, TrafficTotals,
+    AddressTranslation, ClockReading, EndSource, EndedConnections, RoundInput, SocketCookie, TcpInfo, TrafficTotals,
     TranslationLookup,
 };
 
-/// Maximum time that the report of an ended connection waits for its namespace or its translation.
+/// Maximum time that the report of an ended connection waits for its namespace.
 pub(super) const WAIT_MAX: Duration = Duration::from_millis(2500);
 
 /// Maximum time that the report of an ended connection waits until its running process appears in the process table. It must be
@@ -29,24 +29,17 @@ pub const PROCESS_WAIT_MAX: Duration = Duration::from_secs(60);
 /// counted without waiting.
 pub(super) const WAITING_MAX: usize = 16_384;
 
-/// Ended connections whose process, namespace or translation is not known yet.
+/// Ended connections whose process or namespace is not known yet.
 #[derive(Debug)]
 pub(super) struct WaitingEnd {
     pub(super) ended: EndedConnections,
-    /// Where the connection led, and how it is counted until its process is known. `None` if no scan listed the connection.
-    pub(super) listed: Option<ListedEnd>,
-    /// The remote end after [`WAIT_MAX`]. It is stored, because conntrack forgets a translation before [`PROCESS_WAIT_MAX`].
-    remote_end: Option<LikelyRemoteEnd>,
+    /// How the connection is counted until its process is known. `None` if no scan listed it.
+    pub(super) listed: Option<CountedConnection>,
+    /// It is looked up at once, because conntrack forgets a translation before [`PROCESS_WAIT_MAX`].
+    remote_end: LikelyRemoteEnd,
     since: Instant,
     /// The connections have ended at this time or later.
     ended_after: Timestamp,
-}
-
-/// An ended connection that a scan listed.
-#[derive(Debug)]
-pub(super) struct ListedEnd {
-    remote_end: RemoteEnd,
-    pub(super) counted: CountedConnection,
 }
 
 impl WaitingEnd {
@@ -76,18 +69,20 @@ impl Tracker {
                 Some(connection) => self.finish(connection, ended, round),
                 // Neither the source nor a scan knows the direction, so the connection is not counted.
                 None if ended.is_direction_unknown => {}
-                None => self.wait(ended, None, round),
+                None => {
+                    let remote_end = likely_remote_end(&ended, round.translations);
+                    self.wait(ended, None, remote_end, round);
+                }
             }
         }
         reported
     }
 
     /// Counts the end of a connection that a scan listed.
-    fn finish(&mut self, mut connection: ListedConnection, ended: EndedConnections, round: &RoundInput<'_>) {
+    fn finish(&mut self, connection: ListedConnection, ended: EndedConnections, round: &RoundInput<'_>) {
         let netns = ended.netns;
         let now = round.now;
         let evidence = evidence(round.end_source(netns));
-        self.translate_again(&mut connection, netns, evidence, round);
         let ListedConnection { mut counted, local, remote, translation, is_owner_assumed, .. } = connection;
         let direction = counted.flow.direction;
         let remote_end = RemoteEnd::new(direction, local, remote, translation);
@@ -96,7 +91,7 @@ impl Tracker {
             self.flows.close(&mut counted);
             let port = if direction == Direction::Incoming { local.port() } else { remote.port() };
             let ended = EndedConnections { direction, port, ..ended };
-            self.wait(ended, Some(ListedEnd { remote_end, counted }), round);
+            self.wait(ended, Some(counted), LikelyRemoteEnd::One(remote_end), round);
             return;
         }
         let TrafficTotals { sent, received, counters, .. } = ended.totals;
@@ -106,9 +101,15 @@ impl Tracker {
         self.flows.replace(&counted, &CountedConnection { info, is_open: false, ..counted }, Some(now.clock));
     }
 
-    fn wait(&mut self, ended: EndedConnections, listed: Option<ListedEnd>, round: &RoundInput<'_>) {
+    fn wait(
+        &mut self,
+        ended: EndedConnections,
+        listed: Option<CountedConnection>,
+        remote_end: LikelyRemoteEnd,
+        round: &RoundInput<'_>,
+    ) {
         let ended_after = self.previous_round_at.map_or(round.now.at, |previous| previous.min(round.now.at));
-        self.waiting.push(WaitingEnd { ended, listed, remote_end: None, since: round.now.clock, ended_after });
+        self.waiting.push(WaitingEnd { ended, listed, remote_end, since: round.now.clock, ended_after });
     }
 
     /// Counts the waiting connections whose process and namespace are known by now. After [`PROCESS_WAIT_MAX`], a connection
@@ -122,7 +123,7 @@ impl Tracker {
             if is_task_missing { self.flows.by_ownerless_key(round.processes) } else { HashMap::new() };
         let first_starts = LazyCell::new(|| round.processes.first_starts(round.host));
         let too_many = self.waiting.len().saturating_sub(WAITING_MAX);
-        for (number, mut waiting) in std::mem::take(&mut self.waiting).into_iter().enumerate() {
+        for (number, waiting) in std::mem::take(&mut self.waiting).into_iter().enumerate() {
             let is_namespace_known = self.namespaces.contains_key(&waiting.ended.netns);
             let is_process_known = waiting
                 .ended
@@ -132,34 +133,24 @@ impl Tracker {
             let wait_max = if is_process_known { WAIT_MAX } else { PROCESS_WAIT_MAX };
             let waited = round.now.clock.saturating_duration_since(waiting.since);
             let is_late = number < too_many || waited >= wait_max;
-            if waited >= WAIT_MAX && waiting.listed.is_none() {
-                waiting.remote_end.get_or_insert_with(|| likely_remote_end(&waiting.ended, round.translations));
-            }
             let is_complete = is_namespace_known && is_process_known;
             if !(is_late || is_complete) {
                 self.waiting.push(waiting);
                 continue;
             }
-            let remote_ends = match &waiting.listed {
-                Some(listed) => LikelyRemoteEnd::One(listed.remote_end),
-                None => {
-                    waiting.remote_end.take().unwrap_or_else(|| likely_remote_end(&waiting.ended, round.translations))
-                }
-            };
-            match remote_ends {
+            match &waiting.remote_end {
                 // The namespace ended before a scan could read it, or it belongs to another host with the same kernel (a
                 // system container).
                 _ if !is_namespace_known || waiting.is_of_earlier_namespace(&first_starts) => {}
-                LikelyRemoteEnd::NotYet(_) if !is_late => self.waiting.push(waiting),
                 LikelyRemoteEnd::ManyClients => {}
-                LikelyRemoteEnd::Servers(servers) => self.divide(&waiting, &servers, &by_ownerless_key, round),
-                LikelyRemoteEnd::One(remote_end) | LikelyRemoteEnd::NotYet(remote_end) => {
-                    let listed = waiting.listed.map(|listed| listed.counted);
+                LikelyRemoteEnd::Servers(servers) => self.divide(&waiting, servers, &by_ownerless_key, round),
+                LikelyRemoteEnd::One(remote_end) => {
+                    let listed = waiting.listed;
                     let rated =
                         listed.map_or_else(TrafficTotals::default, |counted| TrafficTotals::of_one(counted.info));
                     self.count_ended(
                         (&waiting.ended, waiting.ended_after),
-                        &remote_end,
+                        remote_end,
                         rated,
                         &by_ownerless_key,
                         round,
@@ -243,12 +234,10 @@ fn evidence(source: EndSource) -> Evidence {
     if source == EndSource::Ebpf { Evidence::EBPF } else { Evidence::DESTROYED }
 }
 
-/// The remote end of connections whose client port is unknown.
+/// The remote end of the connections in a report.
 #[derive(Debug)]
 enum LikelyRemoteEnd {
     One(RemoteEnd),
-    /// Most likely this remote end, but conntrack may report a translation in a moment.
-    NotYet(RemoteEnd),
     /// Several clients appear under one address, so the real client is unknown. The connection is counted only at the
     /// client's end.
     ManyClients,
@@ -256,35 +245,30 @@ enum LikelyRemoteEnd {
     Servers(Vec<(RemoteEnd, u32)>),
 }
 
-/// The likely remote end of ended connections. Assumes that their addresses are translated like those of other
-/// connections between the same addresses.
+/// The likely remote end of ended connections. Only the last one can be looked up. The others are assumed to be translated like the
+/// recent connections between the same addresses.
 fn likely_remote_end(ended: &EndedConnections, translations: &dyn TranslationLookup) -> LikelyRemoteEnd {
-    let EndedConnections { direction, local, remote, port, .. } = *ended;
-    let (likely, local, remote) = match direction {
-        Direction::Outgoing => {
-            let remote = SocketAddr::new(remote, port);
-            (translations.likely_outgoing(Protocol::Tcp, local, remote), SocketAddr::new(local, 0), remote)
-        }
-        Direction::Incoming => {
-            let local = SocketAddr::new(local, port);
-            (translations.likely_incoming(Protocol::Tcp, local, remote), local, SocketAddr::new(remote, 0))
-        }
-    };
-    let remote_end = |translation| RemoteEnd::new(direction, local, remote, translation);
-    match (likely, direction) {
-        (LikelyTranslation::Untranslated, _) => LikelyRemoteEnd::One(remote_end(None)),
-        (LikelyTranslation::NotYet, _) => LikelyRemoteEnd::NotYet(remote_end(None)),
-        (LikelyTranslation::As(translation), _) => LikelyRemoteEnd::One(remote_end(Some(translation))),
-        (LikelyTranslation::Several(translations), Direction::Outgoing) => LikelyRemoteEnd::Servers(
-            translations.into_iter().map(|(translation, count)| (remote_end(Some(translation)), count)).collect(),
+    let socket = ended.socket(ended.last_client_port);
+    let of_last = translations.ask(socket).map(AddressTranslation::without_client_port);
+    let is_known = of_last.is_some() && ended.totals.count == 1;
+    let mut recent = if is_known { Vec::new() } else { translations.dumped_for_any_port(socket) };
+    if let Some(of_last) = of_last
+        && recent.iter().all(|(translation, _)| *translation != of_last)
+    {
+        recent.push((of_last, 1));
+    }
+    let remote_end = |translation| RemoteEnd::new(socket.direction, socket.local, socket.remote, translation);
+    match (recent.as_slice(), socket.direction) {
+        ([], _) => LikelyRemoteEnd::One(remote_end(None)),
+        ([(only, _)], _) => LikelyRemoteEnd::One(remote_end(Some(*only))),
+        (servers, Direction::Outgoing) => LikelyRemoteEnd::Servers(
+            servers.iter().map(|(translation, count)| (remote_end(Some(*translation)), *count)).collect(),
         ),
-        (LikelyTranslation::Several(translations), Direction::Incoming) => match translations.as_slice() {
-            // One client that connected to several addresses of the server.
-            [(first, _), rest @ ..] if rest.iter().all(|(translation, _)| translation.source == first.source) => {
-                LikelyRemoteEnd::One(remote_end(Some(*first)))
-            }
-            _ => LikelyRemoteEnd::ManyClients,
-        },
+        // One client that connected to several addresses of the server.
+        ([(first, _), rest @ ..], _) if rest.iter().all(|(translation, _)| translation.source == first.source) => {
+            LikelyRemoteEnd::One(remote_end(Some(*first)))
+        }
+        _ => LikelyRemoteEnd::ManyClients,
     }
 }
 

@@ -11,12 +11,9 @@ use topology::model::fact::{Direction, Evidence, FlowOwner, InterfaceAddress, Li
 use super::flow_table::CountedConnection;
 use super::old_connections::OldConnections;
 use crate::{
-    AddressTranslation, EndedConnections, ProcessTable, SocketCookie, SocketEnd, SocketSnapshot, free_spare_room,
+    AddressTranslation, EndedConnections, ProcessTable, SocketAddresses, SocketCookie, SocketEnd, SocketSnapshot,
+    free_spare_room,
 };
-
-/// Time during which the translation of a new connection is looked up again. Conntrack reports a translation a moment
-/// after the connection was opened.
-pub(super) const TRANSLATION_WAIT: Duration = Duration::from_secs(3);
 
 /// Maximum time for which a closed connection is kept until its end is reported. The reports are read in each round,
 /// and two rounds are at most 20 seconds apart.
@@ -35,20 +32,31 @@ impl SocketEnd {
     pub(super) fn key(&self) -> SocketKey {
         self.cookie.map_or(SocketKey::Addresses(self.protocol, self.local, self.remote), SocketKey::Cookie)
     }
+
+    pub(super) fn addresses(&self) -> SocketAddresses {
+        let Self { protocol, direction, local, remote, .. } = *self;
+        SocketAddresses { protocol, direction, local, remote }
+    }
 }
 
 impl EndedConnections {
     /// The keys under which a scan can have listed the connection.
     pub(super) fn keys(&self) -> impl Iterator<Item = SocketKey> {
-        let (local_port, remote_port) = match self.direction {
-            Direction::Incoming => (self.port, self.client_port),
-            Direction::Outgoing => (self.client_port, self.port),
-        };
-        let [local, remote] = [(self.local, local_port), (self.remote, remote_port)]
-            .map(|(address, port)| SocketAddr::new(address, port));
+        let SocketAddresses { local, remote, .. } = self.socket(self.client_port);
         let by_addresses = SocketKey::Addresses(Protocol::Tcp, local, remote);
         let by_addresses = (self.client_port != 0).then_some(by_addresses);
         self.cookie.map(SocketKey::Cookie).into_iter().chain(by_addresses)
+    }
+
+    /// The addresses of the connection that has this client port.
+    pub(super) fn socket(&self, client_port: u16) -> SocketAddresses {
+        let (local_port, remote_port) = match self.direction {
+            Direction::Incoming => (self.port, client_port),
+            Direction::Outgoing => (client_port, self.port),
+        };
+        let local = SocketAddr::new(self.local, local_port);
+        let remote = SocketAddr::new(self.remote, remote_port);
+        SocketAddresses { protocol: Protocol::Tcp, direction: self.direction, local, remote }
     }
 }
 
@@ -62,26 +70,17 @@ pub(super) struct ListedConnection {
     pub(super) is_owner_assumed: bool,
     /// How its addresses are translated, as far as is known.
     pub(super) translation: Option<AddressTranslation>,
-    /// Value of `TranslationLookup::generation` when `translation` was last looked up.
-    pub(super) generation: u64,
-    /// When a scan first listed it.
-    pub(super) since: Instant,
     /// When the connection was closed, or when conntrack last listed the closed connection. `None` while the connection
     /// is open.
     pub(super) closed_at: Option<Instant>,
 }
 
 impl ListedConnection {
-    /// Whether the connection stays in its flow, because neither its process nor its translation can have changed.
-    /// `owner` is the process that the current scan found.
-    pub(super) fn is_settled(&self, owner: Option<FlowOwner>, generation: u64, now: Instant) -> bool {
+    /// Whether the connection stays in its flow, because neither its process nor its translation has changed. `owner` is the
+    /// process that the current scan found. A translation can appear later, for example when a UDP socket sends its first datagram.
+    pub(super) fn is_settled(&self, owner: Option<FlowOwner>, is_translated: impl FnOnce() -> bool) -> bool {
         let has_owner = owner.is_none_or(|owner| owner == self.counted.flow.owner && !self.is_owner_assumed);
-        self.counted.is_open && has_owner && self.generation == generation && !self.awaits_translation(now)
-    }
-
-    /// Whether conntrack may still report its translation.
-    pub(super) fn awaits_translation(&self, now: Instant) -> bool {
-        self.translation.is_none() && now.saturating_duration_since(self.since) < TRANSLATION_WAIT
+        self.counted.is_open && has_owner && (self.translation.is_some() || !is_translated())
     }
 }
 

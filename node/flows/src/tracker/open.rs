@@ -1,19 +1,14 @@
 //! Counts the connections that the socket tables list.
 
 use std::collections::HashMap;
-use std::net::SocketAddr;
 
-use topology::Netns;
-use topology::model::fact::{Direction, Evidence, FlowKey, FlowOwner, Protocol};
+use topology::model::fact::{Evidence, FlowKey, FlowOwner, Protocol};
 
 use super::flow_table::{CountedConnection, OwnerlessFlowKey, TrafficSoFar};
 use super::namespace::{ListedConnection, NamespaceSockets, SocketKey};
 use super::{Tracker, flow_key, likely_flow};
 use crate::translation::RemoteEnd;
-use crate::{
-    AddressTranslation, ClockReading, EndSource, NamespaceReport, RoundInput, SocketEnd, SocketSnapshot, TrafficTotals,
-    TranslationLookup,
-};
+use crate::{ClockReading, EndSource, NamespaceReport, RoundInput, SocketEnd, SocketSnapshot, TrafficTotals};
 
 /// A namespace whose snapshot is being applied.
 pub(super) struct ScannedNamespace<'a> {
@@ -32,7 +27,6 @@ impl Tracker {
         let netns = namespace.report.netns;
         let now = round.now.clock;
         for (key, mut connection) in namespace.sockets.take_closed(namespace.snapshot, now) {
-            self.translate_again(&mut connection, netns, namespace.snapshot.source, round);
             let is_without_cookie = matches!(key, SocketKey::Addresses(Protocol::Tcp, ..));
             if is_without_cookie && round.end_source(netns) != EndSource::ScansOnly {
                 // Another source also reports the end of this connection. Without a cookie, the tracker often cannot know
@@ -69,7 +63,7 @@ impl Tracker {
         // A process that is too new for the process table cannot own a flow yet.
         let owner = socket.owner.filter(|id| round.processes.contains(*id)).map(FlowOwner::Process);
         if let Some(previous) = namespace.sockets.connections.get_mut(&key)
-            && previous.is_settled(owner, round.translations.generation(), now)
+            && previous.is_settled(owner, || round.translations.dumped(socket.addresses()).is_some())
         {
             let info = socket.info.unwrap_or(previous.counted.info);
             let counted = CountedConnection { info, ..previous.counted };
@@ -87,9 +81,6 @@ impl Tracker {
             namespace.sockets.has_all = false;
             return;
         };
-        if connection.awaits_translation(now) {
-            self.awaiting_translation.insert(namespace.report.netns);
-        }
         namespace.sockets.connections.insert(key, connection);
     }
 
@@ -105,10 +96,11 @@ impl Tracker {
         let SocketEnd { protocol, direction, local, remote, .. } = *socket;
         let netns = namespace.report.netns;
         let now = round.now;
-        // Conntrack may have removed the entry of this connection. The translation of a connection never changes, so
-        // the previous response is still right.
-        let translation = translation(direction, protocol, local, remote, round.translations)
-            .or_else(|| previous.and_then(|previous| previous.translation));
+        let translation = match previous {
+            None => round.translations.ask(socket.addresses()),
+            // The translation of a connection never changes, even if conntrack removes its entry.
+            Some(previous) => previous.translation.or_else(|| round.translations.dumped(socket.addresses())),
+        };
         let remote_end = RemoteEnd::new(direction, local, remote, translation);
         let with_owner = previous.filter(|previous| !previous.is_owner_assumed).map(|previous| previous.counted);
         let owner = owner.or(with_owner.map(|previous| previous.flow.owner));
@@ -146,8 +138,6 @@ impl Tracker {
             remote,
             is_owner_assumed: owner.is_none(),
             translation,
-            generation: round.translations.generation(),
-            since: previous.map_or(now.clock, |previous| previous.since),
             closed_at: None,
         })
     }
@@ -159,7 +149,7 @@ impl Tracker {
         let SocketEnd { protocol, direction, local, remote, .. } = *socket;
         let netns = namespace.report.netns;
         let now = round.now;
-        let translation = translation(direction, protocol, local, remote, round.translations);
+        let translation = round.translations.ask(socket.addresses());
         let remote_end = RemoteEnd::new(direction, local, remote, translation);
         let flow =
             likely_flow(netns, direction, protocol, local, &remote_end, namespace.sockets, namespace.by_ownerless_key);
@@ -175,52 +165,8 @@ impl Tracker {
             remote,
             is_owner_assumed: true,
             translation,
-            generation: round.translations.generation(),
-            since: now.clock,
             closed_at: Some(now.clock),
         };
         namespace.sockets.connections.insert(socket.key(), connection);
-    }
-
-    /// Looks up the translation of a connection that is about to be closed, because conntrack may have reported this
-    /// translation since the last scan.
-    pub(super) fn translate_again(
-        &mut self,
-        connection: &mut ListedConnection,
-        netns: Netns,
-        evidence: Evidence,
-        round: &RoundInput<'_>,
-    ) {
-        if !connection.awaits_translation(round.now.clock) {
-            return;
-        }
-        let FlowKey { owner, direction, protocol, .. } = connection.counted.flow;
-        let local = connection.local;
-        let remote = connection.remote;
-        connection.translation = translation(direction, protocol, local, remote, round.translations);
-        if connection.translation.is_none() {
-            return;
-        }
-        let remote_end = RemoteEnd::new(direction, local, remote, connection.translation);
-        let flow = flow_key(owner, direction, protocol, &remote_end);
-        if self.flows.observe(flow, netns, &remote_end, evidence, round.now) {
-            let counted = CountedConnection { flow, ..connection.counted };
-            self.flows.replace(&connection.counted, &counted, None);
-            connection.counted = counted;
-        }
-    }
-}
-
-/// The translation of a connection, by the addresses of one of its sockets.
-pub(super) fn translation(
-    direction: Direction,
-    protocol: Protocol,
-    local: SocketAddr,
-    remote: SocketAddr,
-    translations: &dyn TranslationLookup,
-) -> Option<AddressTranslation> {
-    match direction {
-        Direction::Outgoing => translations.outgoing(protocol, local, remote),
-        Direction::Incoming => translations.incoming(protocol, local, remote),
     }
 }

@@ -1,5 +1,6 @@
 //! Tests of the tracker. Each test runs some rounds with given sockets and reports, and checks the resulting flows.
 
+use std::cell::Cell;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -18,8 +19,8 @@ mod remote_left;
 use super::ended::{PROCESS_WAIT_MAX, WAIT_MAX, WAITING_MAX};
 use super::*;
 use crate::{
-    AddressTranslation, EndSource, EndedConnections, LikelyTranslation, NamespaceReport, NoTranslations, ProcessRow,
-    ProcessTable, SocketEnd, SocketSnapshot, Task, TcpInfo, TrafficTotals, TranslationLookup, UdpFlow,
+    AddressTranslation, EndSource, EndedConnections, NamespaceReport, ProcessRow, ProcessTable, SocketAddresses,
+    SocketEnd, SocketSnapshot, Task, TcpInfo, TrafficTotals, TranslationLookup, UdpFlow,
 };
 
 const FADES_AFTER: Duration = Timing::REAL.flow_fades_after;
@@ -110,49 +111,39 @@ fn snapshot(netns: Netns, text: &str, table: &ProcessTable) -> SocketSnapshot {
     snapshot
 }
 
-/// The translations in a test. An outgoing connection is looked up by the address that the client requested. An
-/// incoming connection is looked up by the client's address that the server sees.
+/// The translations in a test, each with the remote address of its sockets.
 #[derive(Default)]
 struct Nat {
-    outgoing: Vec<(SocketAddr, AddressTranslation)>,
-    incoming: Vec<(SocketAddr, AddressTranslation)>,
-    likely_incoming: Option<LikelyTranslation>,
-    generation: u64,
+    entries: Vec<(SocketAddr, AddressTranslation)>,
+    /// Whether the last dump was made before these entries.
+    is_dump_old: bool,
+    /// How often the kernel was asked.
+    queries: Cell<usize>,
+}
+
+impl Nat {
+    /// A socket whose client port is 0 stands for one that conntrack has forgotten.
+    fn find(&self, socket: SocketAddresses) -> Option<AddressTranslation> {
+        let found = self.entries.iter().find(|(remote, _)| *remote == socket.remote);
+        found.filter(|_| socket != socket.without_client_port()).map(|(_, translation)| *translation)
+    }
 }
 
 impl TranslationLookup for Nat {
-    fn outgoing(&self, _: Protocol, _: SocketAddr, remote: SocketAddr) -> Option<AddressTranslation> {
-        self.outgoing.iter().find(|(requested, _)| *requested == remote).map(|(_, translation)| *translation)
+    fn ask(&self, socket: SocketAddresses) -> Option<AddressTranslation> {
+        self.queries.update(|queries| queries + 1);
+        self.find(socket)
     }
 
-    fn incoming(&self, _: Protocol, _: SocketAddr, remote: SocketAddr) -> Option<AddressTranslation> {
-        self.incoming
-            .iter()
-            .find(|(translated_client, _)| *translated_client == remote)
-            .map(|(_, translation)| *translation)
+    fn dumped(&self, socket: SocketAddresses) -> Option<AddressTranslation> {
+        self.find(socket).filter(|_| !self.is_dump_old)
     }
 
-    fn likely_outgoing(&self, protocol: Protocol, local: IpAddr, remote: SocketAddr) -> LikelyTranslation {
-        let translations: Vec<_> = self
-            .outgoing
-            .iter()
-            .filter(|(requested, _)| *requested == remote)
-            .map(|(_, translation)| (*translation, 1))
-            .collect();
-        match translations.as_slice() {
-            [] | [_] => self
-                .outgoing(protocol, SocketAddr::new(local, 0), remote)
-                .map_or(LikelyTranslation::Untranslated, LikelyTranslation::As),
-            _ => LikelyTranslation::Several(translations),
-        }
-    }
-
-    fn likely_incoming(&self, _: Protocol, _: SocketAddr, _: IpAddr) -> LikelyTranslation {
-        self.likely_incoming.clone().unwrap_or(LikelyTranslation::Untranslated)
-    }
-
-    fn generation(&self) -> u64 {
-        self.generation
+    fn dumped_for_any_port(&self, socket: SocketAddresses) -> Vec<(AddressTranslation, u32)> {
+        let is_alike =
+            |remote| SocketAddresses { remote, ..socket }.without_client_port() == socket.without_client_port();
+        let alike = self.entries.iter().filter(|(remote, _)| is_alike(*remote) && !self.is_dump_old);
+        alike.map(|(_, translation)| (translation.without_client_port(), 1)).collect()
     }
 }
 
@@ -312,6 +303,7 @@ fn ended(netns: Netns, pids: &[u32], text: &str, count: u64) -> EndedConnections
         ancestors: ancestors.iter().map(|pid| id(*pid)).collect(),
         name: String::new(),
     });
+    let client_port = if direction == Direction::Outgoing { local.port() } else { remote.port() };
     EndedConnections {
         netns,
         cookie: cookie(local, remote),
@@ -321,7 +313,8 @@ fn ended(netns: Netns, pids: &[u32], text: &str, count: u64) -> EndedConnections
         local: local.ip(),
         remote: remote.ip(),
         port: if direction == Direction::Outgoing { remote.port() } else { local.port() },
-        client_port: if direction == Direction::Outgoing { local.port() } else { remote.port() },
+        client_port,
+        last_client_port: client_port,
         totals: TrafficTotals { count, sent: 100 * count, received: 1000 * count, ..TrafficTotals::default() },
         rtt_micros: 50,
     }
@@ -575,7 +568,6 @@ fn a_snapshot_of_an_earlier_scan_does_not_open_ended_connections() {
     (world.scanned_at, world.read_at) = (Some(0.0), Some(0.0));
     world.round(2.0, &[(WEB, &format!("{OPEN}\n8 *:80"))], Vec::new());
     // The same sockets are sent again, because translations may have changed.
-    world.nat.generation += 1;
     world.round(3.0, &[(WEB, &format!("{OPEN}\n8 *:80"))], Vec::new());
     (world.scanned_at, world.read_at) = (None, None);
     world.round(5.0, &[(WEB, "8 *:80")], Vec::new());
@@ -684,13 +676,13 @@ fn the_nearest_ancestor_in_the_namespace_is_the_successor_of_an_ended_process() 
     // The tracker waits for a process only for a limited time. A process that appears in time gets the connection.
     let mut world = World::new(EndSource::Ebpf);
     world.unlisted.extend([id(60), id(99)]);
-    world.round(0.0, &[], vec![ended(WEB, &[99, 8], connection, 1), ended(WEB, &[60, 8], connection, 1)]);
     let real = AddressTranslation { source: at("172.17.0.2:0"), destination: at("172.17.0.3:8000") };
-    world.nat.outgoing.push((at("10.9.9.9:80"), real));
+    world.nat.entries.push((at("10.9.9.9:80"), real));
+    world.round(0.0, &[], vec![ended(WEB, &[99, 8], connection, 1), ended(WEB, &[60, 8], connection, 1)]);
     // On a busy host, the next scan of the processes can be 40 seconds later. Conntrack does not remember a translation that long.
+    world.nat = Nat::default();
     world.round(40.0, &[], Vec::new());
     world.expect("");
-    world.nat = Nat::default();
     world.start(60, 8, WEB);
     world.round(PROCESS_WAIT_MAX.as_secs_f64(), &[], Vec::new());
     assert!(!world.tracker.waits_for_processes());
@@ -768,37 +760,27 @@ fn at(text: &str) -> SocketAddr {
 fn a_translated_connection_has_the_real_addresses_of_both_ends() {
     let mut world = World::new(EndSource::ScansOnly);
     let real = AddressTranslation { source: at("10.0.0.1:4000"), destination: at("172.17.0.3:8000") };
-    world.nat.outgoing.push((at("10.9.9.9:80"), real));
+    world.nat.entries.push((at("10.9.9.9:80"), real));
     let real = AddressTranslation { source: at("172.17.0.9:555"), destination: at("10.0.0.1:8080") };
-    world.nat.incoming.push((at("172.17.0.1:555"), real));
+    world.nat.entries.push((at("172.17.0.1:555"), real));
     world.round(0.0, &[(WEB, &format!("{OPEN}\n8 172.17.0.2:80 < 172.17.0.1:555"))], Vec::new());
     world.expect(
         "7.70/to/172.17.0.3/8000 1/1 via 10.9.9.9:80 as 10.0.0.1
          8.80/from/172.17.0.9/80 1/1 via 10.0.0.1:8080",
     );
     // Conntrack forgets the entries, but the connections keep their translations.
-    world.nat = Nat { generation: 1, ..Nat::default() };
+    world.nat = Nat::default();
     world.round(1.0, &[(WEB, &format!("{OPEN}\n8 172.17.0.2:80 < 172.17.0.1:555"))], Vec::new());
     world.expect(
         "7.70/to/172.17.0.3/8000 1/1 via 10.9.9.9:80 as 10.0.0.1
          8.80/from/172.17.0.9/80 1/1 via 10.0.0.1:8080",
     );
-    // The translation of a new connection is looked up again for a while.
-    let mut new = World::new(EndSource::ScansOnly);
-    new.round(0.0, &[(WEB, OPEN)], Vec::new());
-    assert_eq!(*new.tracker.awaiting_translation(), [WEB].into());
-    let real = AddressTranslation { source: at("172.17.0.2:4000"), destination: at("172.17.0.3:8000") };
-    new.nat.outgoing.push((at("10.9.9.9:80"), real));
-    new.round(1.0, &[(WEB, OPEN)], Vec::new());
-    new.expect("7.70/to/172.17.0.3/8000 1/1 via 10.9.9.9:80");
-    assert!(new.tracker.awaiting_translation().is_empty());
     // If the translation becomes known later, the connection moves to another flow, and its first flow is removed.
     let mut late = World::new(EndSource::ScansOnly);
     late.round(0.0, &[(WEB, OPEN)], Vec::new());
     late.expect("7.70/to/10.9.9.9/80 1/1");
     let real = AddressTranslation { source: at("172.17.0.2:4000"), destination: at("172.17.0.3:8000") };
-    late.nat.outgoing.push((at("10.9.9.9:80"), real));
-    late.nat.generation += 1;
+    late.nat.entries.push((at("10.9.9.9:80"), real));
     late.round(1.0, &[(WEB, OPEN)], Vec::new());
     late.expect("7.70/to/172.17.0.3/8000 1/1 via 10.9.9.9:80");
 }
@@ -809,24 +791,17 @@ fn ended_connections_of_one_of_several_clients_make_no_flow() {
     let real = AddressTranslation { source: at("172.17.0.9:0"), destination: at("10.0.0.1:8080") };
     let other_client = AddressTranslation { source: at("172.17.0.8:0"), ..real };
     let other_name = AddressTranslation { destination: at("10.0.0.2:8080"), ..real };
-    let cases = [
-        (None, "8.80/from/172.17.0.1/80 0/1"),
-        (Some(LikelyTranslation::As(real)), "8.80/from/172.17.0.9/80 0/1 via 10.0.0.1:8080"),
-        (Some(LikelyTranslation::Several(vec![(real, 1), (other_client, 1)])), ""),
-        (
-            Some(LikelyTranslation::Several(vec![(real, 1), (other_name, 1)])),
-            "8.80/from/172.17.0.9/80 0/1 via 10.0.0.1:8080",
-        ),
-        (Some(LikelyTranslation::NotYet), ""),
+    let cases: [(&[AddressTranslation], &str); 4] = [
+        (&[], "8.80/from/172.17.0.1/80 0/1"),
+        (&[real], "8.80/from/172.17.0.9/80 0/1 via 10.0.0.1:8080"),
+        (&[real, other_client], ""),
+        (&[real, other_name], "8.80/from/172.17.0.9/80 0/1 via 10.0.0.1:8080"),
     ];
-    for (likely, want) in cases {
+    for (translations, want) in cases {
         let mut world = World::new(EndSource::Ebpf);
-        world.nat.likely_incoming.clone_from(&likely);
+        world.nat.entries = translations.iter().map(|translation| (at("172.17.0.1:555"), *translation)).collect();
         world.round(0.0, &[], reports());
         world.expect(want);
-        world.round(WAIT_MAX.as_secs_f64(), &[], Vec::new());
-        let late = if likely == Some(LikelyTranslation::NotYet) { "8.80/from/172.17.0.1/80 0/1" } else { want };
-        world.expect(late);
     }
 }
 
@@ -836,7 +811,7 @@ fn ended_connections_to_a_balanced_address_are_divided_among_its_servers() {
     for server in ["172.17.0.3:8000", "172.17.0.4:8000"] {
         world
             .nat
-            .outgoing
+            .entries
             .push((at("10.96.0.1:80"), AddressTranslation { source: at("172.17.0.2:0"), destination: at(server) }));
     }
     let reports = |count| vec![ended(WEB, &[7], "172.17.0.2:0 > 10.96.0.1:80", count)];
@@ -974,6 +949,4 @@ fn the_numbers_of_flows_and_of_waiting_reports_are_limited() {
     waiting.unlisted.insert(id(99));
     waiting.round(0.0, &[], many(waiting_max + 5, &[99, 7]));
     assert_eq!((waiting.tracker.waiting.len(), waiting.tracker.flows.keys().count()), (WAITING_MAX, 5));
-    let none = NoTranslations;
-    assert_eq!(none.generation(), 0);
 }

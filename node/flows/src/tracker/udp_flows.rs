@@ -3,12 +3,11 @@
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 
-use topology::Netns;
 use topology::model::fact::{Direction, Evidence, FlowKey, FlowOwner, Process, Protocol};
+use topology::{Netns, ProcessId};
 
 use super::ancestry::running_ancestor;
 use super::flow_table::{CountedConnection, TrafficSoFar};
-use super::open::translation;
 use super::{Tracker, flow_key};
 use crate::translation::RemoteEnd;
 use crate::{RoundInput, SocketEnd, TcpInfo, UdpFlow};
@@ -50,7 +49,7 @@ impl Tracker {
                 }
                 continue;
             }
-            for (netns, end) in self.ends_on_this_host(flow, &owners, round) {
+            for (netns, end) in self.ends_on_this_host(flow, &owners) {
                 let id = (netns, end.direction, end.key());
                 if self.udp_flows.contains_key(&id) {
                     continue; // counted already: conntrack lists this flow once for each conntrack zone
@@ -71,7 +70,6 @@ impl Tracker {
             }
         }
         before.values_mut().for_each(|gone| self.flows.close(gone));
-        self.closed_udp = HashMap::new();
     }
 
     /// Counts one end of a UDP flow. `None` if there is no room for another flow.
@@ -83,13 +81,27 @@ impl Tracker {
         round: &RoundInput<'_>,
     ) -> Option<CountedConnection> {
         let SocketEnd { protocol, direction, local, remote, .. } = *end;
-        let translation = translation(direction, protocol, local, remote, round.translations);
+        let translation = round.translations.dumped(end.addresses());
         let remote_end = RemoteEnd::new(direction, local, remote, translation);
         // Conntrack lists a flow for a while after its socket was closed. During this time, the flow still belongs to the
         // process of that socket.
-        let owner = end.owner.map(FlowOwner::Process).or(previous.map(|previous| previous.flow.owner));
-        let flow = flow_key(owner.unwrap_or(FlowOwner::Netns(netns)), direction, protocol, &remote_end);
-        self.count_listed(flow, netns, (end, &remote_end), previous, round)
+        let earlier = previous.and_then(|previous| match previous.flow.owner {
+            FlowOwner::Process(id) => Some(id),
+            _ => None,
+        });
+        let process = end.owner.or(earlier).or_else(|| self.owner_of_closed_client(netns, end, round));
+        let owner = process.map_or(FlowOwner::Netns(netns), FlowOwner::Process);
+        self.count_listed(flow_key(owner, direction, protocol, &remote_end), netns, (end, &remote_end), previous, round)
+    }
+
+    /// The process that has closed the socket of a client, or its nearest running ancestor.
+    fn owner_of_closed_client(&self, netns: Netns, end: &SocketEnd, round: &RoundInput<'_>) -> Option<ProcessId> {
+        let (task, _) = self.closed_udp.get(&(netns, end.local.port()))?;
+        if end.direction == Direction::Incoming || Process::is_forwarder(&task.name) {
+            return None;
+        }
+        let itself = round.processes.contains(task.id).then_some(task.id);
+        itself.or_else(|| running_ancestor(&task.ancestors, netns, round.host, round.processes))
     }
 
     /// Counts an entry of conntrack in a flow.
@@ -146,12 +158,7 @@ impl Tracker {
     }
 
     /// The ends of a flow that are in namespaces of this host, each with the process that has the socket.
-    fn ends_on_this_host(
-        &self,
-        flow: &UdpFlow,
-        owners: &AddressOwners,
-        round: &RoundInput<'_>,
-    ) -> Vec<(Netns, SocketEnd)> {
+    fn ends_on_this_host(&self, flow: &UdpFlow, owners: &AddressOwners) -> Vec<(Netns, SocketEnd)> {
         if flow.protocol == Protocol::Tcp {
             return Vec::new();
         }
@@ -164,15 +171,9 @@ impl Tracker {
             let netns = owners.find(local.ip())?;
             let namespace = self.namespaces.get(&netns)?;
             let listening = || namespace.listening(flow.protocol, local);
-            let closed = || {
-                let task =
-                    self.closed_udp.get(&(netns, local.port())).filter(|task| !Process::is_forwarder(&task.name))?;
-                let itself = round.processes.contains(task.id).then_some(task.id);
-                itself.or_else(|| running_ancestor(&task.ancestors, netns, round.host, round.processes))
-            };
             let owner = match direction {
                 Direction::Incoming => listening().or_else(|| namespace.unconnected(local)),
-                Direction::Outgoing => namespace.unconnected(local).or_else(listening).or_else(closed),
+                Direction::Outgoing => namespace.unconnected(local).or_else(listening),
             };
             let cookie = None;
             let protocol = flow.protocol;

@@ -59,7 +59,7 @@ volatile const u32 PID_NAMESPACE = 0;
 /* Maximum number of stored processes, 144 bytes each. Above it, the process that was unused for longest is removed. */
 #define TASKS_MAX 8192
 /*
- * Maximum number of entries for ended connections between two drains, 168 bytes each while in use. A connection with a
+ * Maximum number of entries for ended connections between two drains, 176 bytes each while in use. A connection with a
  * cookie needs its own entry. All other connections of a flow share one entry. Connections without an entry are lost,
  * and `LOST_ENDED` counts them.
  */
@@ -122,6 +122,8 @@ struct counters {
 	u64 received;
 	u64 retransmits;
 	u64 rtt_us; /* of the last connection; 0: never measured */
+	u16 client_port; /* of the last connection, in network byte order. User space needs it to ask conntrack */
+	u16 padding[3];
 };
 
 enum counter {
@@ -582,6 +584,8 @@ INLINE void add_ended(struct flow *flow, struct sock *sk)
 
 	if (!tcp || !map)
 		return;
+	u64 local_port = FIELD(tcp->inet_conn.icsk_inet.inet_sport), remote_port = FIELD(sk->__sk_common.skc_dport);
+
 	sum = bpf_map_lookup_elem(map, flow);
 	if (!sum) {
 		bpf_map_update_elem(map, flow, &none, BPF_NOEXIST);
@@ -597,6 +601,7 @@ INLINE void add_ended(struct flow *flow, struct sock *sk)
 	__sync_fetch_and_add(&sum->retransmits, tcp->total_retrans);
 	if (tcp->srtt_us)
 		sum->rtt_us = tcp->srtt_us >> 3; /* the kernel stores eight times the value */
+	sum->client_port = flow->direction == INCOMING ? remote_port : local_port;
 	count(ENDED);
 }
 

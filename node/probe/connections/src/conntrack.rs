@@ -2,41 +2,35 @@
 //! directions, and flows without a connected socket (UDP, SCTP).
 //!
 //! ```text
-//! dump ────reader──┐
-//!                  ├─parse─▶ changes ─▶ table ─▶ real addresses of both ends, flows without a socket
-//! events ─listener─┘
+//! a new connection ─▶ query ─────────▶ real addresses of both ends
+//! every 8 seconds ──▶ dump ──▶ table ─▶ flows without a socket; the shares of the servers behind one address
 //! ```
 //!
-//! Conntrack works per network namespace, and only in namespaces where a firewall rule needs it. The [follower](spawn) reads
-//! only the entries of the host's namespace, and those of Swarm's load balancers. So it does not know the translations by a container's own firewall rules, for
-//! example the rules of a service mesh's sidecar or of Docker's embedded DNS server. The map shows these connections with
-//! the addresses of their sockets.
+//! We do not subscribe to events. The kernel builds about seven for each connection while it handles the packets, so the applications
+//! would pay for them.
 //!
-//! Events alone are not enough. If events come faster than we read them, the kernel drops some. The kernel reports that
-//! events were lost, but not which events. And by default (`net.netfilter.nf_conntrack_events` is 2), an entry causes no
-//! events if it was created before any program subscribed to events. So a dump repairs the table at the start, after each
-//! loss, and at a fixed interval.
+//! Conntrack works per network namespace, and only in namespaces where a firewall rule needs it. The [source](spawn) reads only the
+//! entries of the host's namespace, and those of Swarm's load balancers. So it does not know the translations by a container's own
+//! firewall rules, for example the rules of a service mesh's sidecar or of Docker's embedded DNS server. The map shows these connections
+//! with the addresses of their sockets.
 
 mod balancers;
-mod filter;
-mod follower;
-mod listener;
-mod new_udp;
+mod namespace;
 mod parse;
 mod reader;
+mod snapshot;
+mod source;
 mod table;
 
 use std::net::SocketAddr;
 
-use topology::model::fact::Protocol;
+use flows::{AddressTranslation, SocketAddresses};
+use topology::model::fact::{Direction, Protocol};
 
-pub(super) use balancers::{Balancers, ChainedTables};
-pub use filter::ConntrackEventFilter;
-pub use follower::{ConntrackFollower, ConntrackHealth, spawn};
-pub use listener::{ConntrackListener, ConntrackListenerOptions, ReceivedConntrackEvents};
-pub use parse::parse;
-pub use reader::{dump, has_ipvs};
-pub use table::{ConntrackTable, ENTRIES_MAX, LINGER};
+pub use namespace::{ENTRIES_MAX, NamespaceConntrack};
+pub use reader::dump;
+pub use snapshot::ConntrackSnapshot;
+pub use source::{LatestSnapshot, MISSING_WITHOUT_CONNTRACK, spawn};
 
 /// Addresses of the packets in one direction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -50,6 +44,16 @@ pub struct ConntrackTuple {
 }
 
 impl ConntrackTuple {
+    /// The tuple of the packets that a socket sends.
+    fn sent_by(socket: SocketAddresses) -> Self {
+        Self { protocol: socket.protocol, source: socket.local, destination: socket.remote }
+    }
+
+    /// The socket that sends packets with this tuple.
+    fn socket(self, direction: Direction) -> SocketAddresses {
+        SocketAddresses { protocol: self.protocol, direction, local: self.source, remote: self.destination }
+    }
+
     /// Returns the tuple of the opposite direction.
     #[must_use]
     pub fn mirrored(self) -> Self {
@@ -75,9 +79,6 @@ pub struct ConntrackEntry {
     pub assured: bool,
     /// Whether this is a TCP connection that has ended, in state `TIME_WAIT` or `CLOSE`.
     pub closed: bool,
-    /// Bytes of the packets in the original and in the reply direction, including IP headers. `None` if the kernel does not
-    /// count them (`net.netfilter.nf_conntrack_acct`). Of all events for an entry, only the last one contains byte counts.
-    pub bytes: Option<[u64; 2]>,
 }
 
 impl ConntrackEntry {
@@ -93,19 +94,28 @@ impl ConntrackEntry {
         self.reply.source != self.original.destination && self.reply.destination.ip() != self.original.source.ip()
     }
 
-    /// Whether a [`ConntrackTable`] stores this entry. It stores all UDP and SCTP entries, but TCP entries only if they are
-    /// translated, because other sources report the TCP connections themselves.
+    /// Whether a dump keeps this entry. It keeps all UDP and SCTP entries, but TCP entries only if they are translated, because
+    /// other sources report the TCP connections themselves.
     #[must_use]
     pub fn is_of_interest(&self) -> bool {
         self.original.protocol != Protocol::Tcp || self.is_translated()
     }
-}
 
-/// One message of a dump, or one event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ConntrackChange {
-    /// The entry exists. It can be new or already known.
-    Seen(ConntrackEntry),
-    /// The kernel removed the entry: it timed out, or was deleted.
-    Gone(ConntrackEntry),
+    /// The socket of the client, or that of the server.
+    fn socket(&self, direction: Direction) -> SocketAddresses {
+        match direction {
+            Direction::Outgoing => self.original.socket(direction),
+            Direction::Incoming => self.reply.socket(direction),
+        }
+    }
+
+    /// The addresses that the other end of this socket sees. `None` if the socket has another connection, or nothing is translated.
+    fn translation(&self, socket: SocketAddresses) -> Option<AddressTranslation> {
+        let ConntrackTuple { source, destination, .. } = match socket.direction {
+            Direction::Outgoing => self.reply.mirrored(),
+            Direction::Incoming => self.original,
+        };
+        (self.is_translated() && self.socket(socket.direction) == socket)
+            .then_some(AddressTranslation { source, destination })
+    }
 }

@@ -84,9 +84,9 @@ const METRICS_GAP_PER_FLOW: Duration = Duration::from_millis(10);
 /// If a new flow has no metrics yet, the minimum time between two metric blocks is at most this value.
 const METRICS_GAP_MAX: Duration = Duration::from_secs(2);
 
-/// The first scan waits at most this long for the first process table. Without that table, the process of a connection
-/// cannot be found.
-const PROCESSES_WAIT: Duration = Duration::from_secs(3);
+/// The first scan waits at most this long for the first process table and for conntrack. Without them, the process of a
+/// connection cannot be found, nor where it leads.
+const START_WAIT: Duration = Duration::from_secs(3);
 
 /// Delay of the scan of the processes that this probe requests for an unknown process. Afterwards that process has ended, or
 /// it is old enough for the process table. Start times are rounded to 10 ms.
@@ -117,6 +117,8 @@ impl Default for ConnectionSources {
 pub struct ConnectionProbeChannels {
     /// Receives everything that the probe finds.
     pub updates: UpdateSender,
+    /// The translations and the UDP flows.
+    pub conntrack: watch::Receiver<conntrack::LatestSnapshot>,
     /// The processes whose namespaces are scanned.
     pub processes: watch::Receiver<Arc<ProcessTable>>,
     /// Triggers an early scan.
@@ -170,17 +172,16 @@ pub fn spawn(
 ) -> JoinHandle<()> {
     let schedule = ProbeSchedule {
         name: SourceId::Connections,
-        other_sources: &[SourceId::Ebpf, SourceId::Conntrack],
+        other_sources: &[SourceId::Ebpf],
         base: SOCKET_SCAN_INTERVAL,
         budget: BUDGET,
     };
     let updates = channels.updates.clone();
     let nudge = channels.nudge.clone();
-    let probe_stop = stop.clone();
     let mesh = MeshConnections::new(proc_root, mesh);
     let proc_root = proc_root.to_owned();
     schedule::spawn(schedule, updates, nudge, stop, move || {
-        let mut probe = ConnectionProbe::new(&proc_root, sources, timing, mesh.clone(), channels.clone(), &probe_stop);
+        let mut probe = ConnectionProbe::new(&proc_root, sources, timing, mesh.clone(), channels.clone());
         move |now| probe.round(now)
     })
 }
@@ -209,7 +210,6 @@ struct ConnectionProbe {
     table_version: u64,
     /// The processes of the table, by network namespace.
     namespaces: NetnsProcesses,
-    generation: u64,
     /// Whether the last round searched for the holders of sockets.
     has_searched: bool,
     /// Whether the next search must renew all snapshots, even if it finds the same holders. This is the case after the
@@ -231,7 +231,6 @@ impl ConnectionProbe {
         timing: Timing,
         mesh: MeshConnections,
         channels: ConnectionProbeChannels,
-        stop: &CancellationToken,
     ) -> Self {
         Self {
             proc_root: proc_root.to_owned(),
@@ -247,13 +246,12 @@ impl ConnectionProbe {
             transport: Transport::default(),
             ebpf: EbpfSource::new(proc_root, sources.ebpf),
             destroyed: DestroyedSocketSource::new(proc_root),
-            conntrack: ConntrackSource::new(proc_root, sources.conntrack, channels.nudge.clone(), stop),
+            conntrack: ConntrackSource::new(channels.conntrack.clone()),
             tracker: Tracker::new(timing),
             aggregates: Aggregates::default(),
             table: Arc::default(),
             table_version: 0,
             namespaces: NetnsProcesses::new(),
-            generation: 0,
             has_searched: false,
             needs_snapshots: false,
             started_at: None,
@@ -272,14 +270,13 @@ impl ConnectionProbe {
         }
         let mut updates = Vec::new();
         let started_at = *self.started_at.get_or_insert(now.clock);
-        if self.table.rows.is_empty() && now.clock.saturating_duration_since(started_at) < PROCESSES_WAIT {
-            // The first process table will trigger an early round. Conntrack starts now, so that the early round knows all
-            // translations.
-            self.conntrack.poll_source(now.clock, &mut updates);
+        let is_ready = !self.table.rows.is_empty() && self.conntrack.has_started();
+        if !is_ready && now.clock.saturating_duration_since(started_at) < START_WAIT {
+            // Both will trigger an early round.
             let status = SourceStatus {
                 state: SourceState::Off,
                 mode: SourceMode::Starting,
-                reason: "not started yet: waits for the first list of processes".to_owned(),
+                reason: "not started yet: waits for the first lists of processes and of tracked connections".to_owned(),
             };
             return RoundReport { updates, status, other_threads_cpu_time: Duration::ZERO };
         }
@@ -294,7 +291,8 @@ impl ConnectionProbe {
         self.find_namespaces_without_process(&focus, now.clock);
         self.scanner.set_focus(focus);
         self.scanner.set_watched(self.channels.viewers.are_present(now.clock));
-        self.scanner.expect_udp_sockets(&self.conntrack.take_new_udp_addresses(now.clock));
+        let tracked = self.conntrack.update();
+        self.scanner.expect_udp_sockets(&tracked.udp_addresses);
         self.scanner.include_closed(!has_ebpf && !self.destroyed.is_active());
         let scans = self.scanner.scan(&self.namespaces, now.clock);
         let walked = self.owners.update_with(&scans.namespaces, &self.namespaces, || self.ebpf.holders());
@@ -305,7 +303,8 @@ impl ConnectionProbe {
         let has_new_owners =
             (has_searched || had_searched && has_new_table) && std::mem::take(&mut self.needs_snapshots);
         let has_new_unix = self.update_unix(&scans, has_new_table || has_new_owners);
-        let (namespaces, is_cut) = self.snapshots(&scans, has_new_owners || has_new_unix, now.clock);
+        let renews_all = has_new_owners || has_new_unix || tracked.has_translations;
+        let (namespaces, is_cut) = self.snapshots(&scans, renews_all, now.clock);
         // The directions of destroyed sockets need the listeners of these snapshots.
         let (destroyed, listener_cpu_time) =
             self.destroyed.take(now.clock, !has_ebpf, &self.namespaces, &scans, &self.classifiers, &mut updates);
@@ -319,9 +318,8 @@ impl ConnectionProbe {
         self.send_attempts(now.clock, &scans, &ended);
         self.channels.signals.send(self.transport.take(&scans.namespaces));
         self.channels.names.set_namespaces(&scans.namespaces, &self.namespaces);
-        self.conntrack.poll_source(now.clock, &mut updates);
         self.aggregates.before_round(&self.channels.aggregates, &self.channels.names, &mut self.tracker);
-        self.tracker.note_closed_udp(self.ebpf.take_closed_udp());
+        self.tracker.note_closed_udp(self.ebpf.take_closed_udp(), now.clock);
         self.tracker.mark_remote_left(&self.channels.flows_to_mark.take(), now);
         let tasks = ended.iter().filter_map(|ended| ended.task.as_deref()).chain(self.tracker.awaited_tasks());
         let unlisted = unlisted_processes::find(&self.proc_root, &self.table, tasks);
@@ -403,23 +401,21 @@ impl ConnectionProbe {
         let end_source_elsewhere = end_source(self.destroyed.is_active_everywhere());
         let scanned = scans.namespaces.iter().map(|scan| scan.netns);
         let alive: BTreeSet<Netns> = self.namespaces.keys().copied().chain(scanned).collect();
-        let needs_index = !ended.is_empty() || self.tracker.waits_for_processes();
-        self.conntrack.with(now.clock, needs_index, |translations, udp_flows| {
-            self.tracker.take(RoundInput {
-                now,
-                host: scans.own,
-                processes: &self.table,
-                unlisted,
-                processes_version: self.table_version,
-                alive: &alive,
-                namespaces,
-                reading_interval: scans.reading_interval,
-                end_source: end_source_here,
-                end_source_elsewhere,
-                ended,
-                udp_flows,
-                translations,
-            });
+        let udp_flows = self.conntrack.udp_flows_if_due(now.clock);
+        self.tracker.take(RoundInput {
+            now,
+            host: scans.own,
+            processes: &self.table,
+            unlisted,
+            processes_version: self.table_version,
+            alive: &alive,
+            namespaces,
+            reading_interval: scans.reading_interval,
+            end_source: end_source_here,
+            end_source_elsewhere,
+            ended,
+            udp_flows,
+            translations: self.conntrack.translations(),
         });
     }
 
@@ -447,16 +443,12 @@ impl ConnectionProbe {
 
     /// Returns a report for each scanned namespace, with a snapshot if its sockets or their owners may have changed. The
     /// second value says whether listeners were left out because of [`LISTENERS_MAX`].
-    fn snapshots(&mut self, scans: &NetnsScans, has_new_owners: bool, now: Instant) -> (Vec<NamespaceReport>, bool) {
+    fn snapshots(&mut self, scans: &NetnsScans, renews_all: bool, now: Instant) -> (Vec<NamespaceReport>, bool) {
         self.classifiers.retain(&scans.namespaces);
-        let generation = self.conntrack.generation();
-        let is_due = has_new_owners || generation != std::mem::replace(&mut self.generation, generation);
         let mut room = LISTENERS_MAX;
         let mut is_cut = false;
         let mut report = |scan: &NetnsScan| {
-            let may_have_changed = is_due
-                || scan.freshness != SocketDifference::Unchanged
-                || self.tracker.awaiting_translation().contains(&scan.netns);
+            let may_have_changed = renews_all || scan.freshness != SocketDifference::Unchanged;
             let tracked = |socket: &_| self.conntrack.direction(socket);
             let mut snapshot = may_have_changed.then(|| self.classifiers.snapshot(scan, &self.owners, room, tracked));
             if let Some(snapshot) = snapshot.as_mut().filter(|_| Some(scan.netns) == scans.own) {

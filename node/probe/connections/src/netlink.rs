@@ -267,9 +267,20 @@ fn split(bytes: &[u8]) -> Option<(u16, &[u8], &[u8])> {
 /// Size of `struct nlattr`.
 const ATTRIBUTE_HEADER_BYTES: usize = 4;
 
+/// Appends an attribute with its padding.
+///
+/// # Panics
+/// If the value has 64 KiB or more.
+pub fn write_attribute(bytes: &mut Vec<u8>, kind: u16, value: &[u8]) {
+    let length = u16::try_from(ATTRIBUTE_HEADER_BYTES + value.len()).expect("the values of requests are short");
+    bytes.extend([length, kind].map(u16::to_ne_bytes).as_flattened());
+    bytes.extend(value);
+    bytes.resize(bytes.len().next_multiple_of(NLA_ALIGNTO), 0);
+}
+
 /// Fills in the header of a request. `request` is the whole message. `sequence` is the number that the response will have.
 pub fn write_header(request: &mut [u8], message_type: u16, flags: u16, sequence: u32) {
-    let length = u32::try_from(request.len()).expect("a request has less than 100 bytes");
+    let length = u32::try_from(request.len()).expect("requests are short");
     let mut header = NetlinkBuffer::new(request);
     header.set_length(length);
     header.set_message_type(message_type);

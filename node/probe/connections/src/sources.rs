@@ -1,4 +1,4 @@
-//! The optional sources of the probe. Each one starts its reader, reads it in each round, and reports its status.
+//! The optional sources of the probe. Each round takes what they have found.
 
 pub(crate) mod conntrack;
 pub(crate) mod destroyed;

@@ -147,9 +147,8 @@ fn each_published_port_has_its_own_aggregate() {
     for (number, port) in [(70, 8080), (71, 8081)] {
         let source = SocketAddr::new(client(number), 5000);
         let destination = SocketAddr::from(([10, 0, 0, 1], port));
-        world.nat.incoming.push((source, AddressTranslation { source, destination }));
+        world.nat.entries.push((source, AddressTranslation { source, destination }));
     }
-    world.nat.generation += 1;
     world.round(5.0, &[(WEB, &(socket(8, 70) + &socket(8, 71)))], Vec::new());
     let want = ["8.80/from/100::1f90/80 1/1 via 10.0.0.1:8080", "8.80/from/100::1f91/80 1/1 via 10.0.0.1:8081"];
     assert_eq!(world.lines("100::"), want);

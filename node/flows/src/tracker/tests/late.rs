@@ -25,20 +25,46 @@ fn udp(client: &str, server: &str) -> UdpFlow {
 }
 
 #[test]
-fn a_connection_that_ends_before_its_translation_is_known_leads_to_its_server() {
-    for end_source in [EndSource::Ebpf, EndSource::ScansOnly] {
-        let mut world = World::new(end_source);
-        world.round(0.0, &[(WEB, VIRTUAL)], Vec::new());
-        world.expect("7.70/to/10.9.9.9/80 1/1");
-        world.nat.outgoing.push(to_server());
-        let end = ended(WEB, &[7], ENDED, 1);
-        let reports = if end_source == EndSource::Ebpf { vec![end] } else { Vec::new() };
-        world.round(0.1, &[(WEB, "")], reports);
-        world.expect("7.70/to/172.17.0.3/8000 0/1 via 10.9.9.9:80");
-        for interval in 1..4 {
-            world.round(5.0 * f64::from(interval), &[], Vec::new());
-        }
-        world.expect("7.70/to/172.17.0.3/8000 0/1 via 10.9.9.9:80 fading");
+fn the_kernel_is_asked_once_for_each_new_connection() {
+    let mut world = World::new(EndSource::Ebpf);
+    world.nat = Nat { entries: vec![to_server()], is_dump_old: true, ..Nat::default() };
+    let sockets = format!("{VIRTUAL}\n7 172.17.0.2:4001 > 10.8.8.8:80");
+    for second in [0.0, 1.0, 2.0] {
+        world.round(second, &[(WEB, &sockets)], Vec::new());
+        world.expect("7.70/to/10.8.8.8/80 1/1\n7.70/to/172.17.0.3/8000 1/1 via 10.9.9.9:80");
+    }
+    assert_eq!(world.nat.queries.get(), 2);
+}
+
+#[test]
+fn short_connections_lead_to_the_server_of_the_last_one_until_a_dump_has_them() {
+    let (requested, first) = to_server();
+    let second = AddressTranslation { destination: at("172.17.0.4:8000"), ..first };
+    let cases = [
+        // columns: whether the dump is old, the number of connections, the expected flows
+        (true, 4, "7.70/to/172.17.0.3/8000 0/4 via 10.9.9.9:80"),
+        (false, 4, "7.70/to/172.17.0.3/8000 0/2 via 10.9.9.9:80\n7.70/to/172.17.0.4/8000 0/2 via 10.9.9.9:80"),
+        (false, 1, "7.70/to/172.17.0.3/8000 0/1 via 10.9.9.9:80"),
+    ];
+    for (is_dump_old, count, want) in cases {
+        let mut world = World::new(EndSource::Ebpf);
+        world.nat = Nat { entries: vec![(requested, first), (requested, second)], is_dump_old, ..Nat::default() };
+        let sum = ended(WEB, &[7], "172.17.0.2:0 > 10.9.9.9:80", count);
+        world.round(0.0, &[], vec![EndedConnections { last_client_port: 4000, ..sum }]);
+        world.expect(want);
+    }
+}
+
+#[test]
+fn a_closed_udp_socket_waits_for_the_dump_that_lists_its_flow() {
+    for (dumped_at, owner) in [(8.0, "7.70"), (31.0, "net.2")] {
+        let mut world = World::new(EndSource::Ebpf);
+        let task = Arc::new(Task { id: id(7), ancestors: Vec::new(), name: String::new() });
+        world.tracker.note_closed_udp(vec![ClosedUdpSocket { netns: WEB, port: 5000, task }], world.now().clock);
+        world.full_round(dumped_at - 1.0, &[], vec![], Some(Vec::new()));
+        world.tracker.note_closed_udp(Vec::new(), world.now().clock);
+        world.full_round(dumped_at, &[], vec![], Some(vec![udp("172.17.0.2:5000", "10.9.9.9:53")]));
+        world.expect(&format!("{owner}/outgoing/udp/10.9.9.9/53 0/1"));
     }
 }
 
@@ -48,7 +74,7 @@ fn the_end_of_a_connection_counts_for_the_server_that_it_led_to() {
     let mut world = World::new(EndSource::Ebpf);
     let (requested, first) = to_server();
     let second = AddressTranslation { destination: at("172.17.0.4:8000"), ..first };
-    world.nat.outgoing = vec![(requested, first), (requested, second)];
+    world.nat.entries = vec![(requested, first), (requested, second)];
     world.round(0.0, &[(WEB, VIRTUAL)], Vec::new());
     world.expect("7.70/to/172.17.0.3/8000 1/1 via 10.9.9.9:80");
     world.round(1.0, &[(WEB, "")], vec![ended(WEB, &[7], ENDED, 1)]);
@@ -56,18 +82,6 @@ fn the_end_of_a_connection_counts_for_the_server_that_it_led_to() {
         world.round(5.0 * f64::from(interval), &[], Vec::new());
         world.expect("7.70/to/172.17.0.3/8000 0/1 via 10.9.9.9:80");
     }
-}
-
-#[test]
-fn a_new_generation_of_translations_does_not_change_a_rate() {
-    let mut world = World::new(EndSource::Ebpf);
-    let carried = |megabytes: u64| format!("7 172.17.0.2:4000 > 10.9.9.9:80 {megabytes}000000 0");
-    world.round(0.0, &[(WEB, &carried(0))], Vec::new());
-    world.round(5.0, &[(WEB, &carried(5))], Vec::new());
-    world.round(9.0, &[(WEB, &carried(9))], Vec::new());
-    world.nat.generation += 1;
-    world.round(10.0, &[(WEB, &carried(10))], Vec::new());
-    world.expect("7.70/to/10.9.9.9/80 1/1 1000000+0B/s");
 }
 
 #[test]

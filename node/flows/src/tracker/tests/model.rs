@@ -33,8 +33,6 @@ enum Step {
     Close(Index),
     /// The child ends with all its connections.
     EndChild,
-    /// The translation table changes, but not for the connections of this test.
-    ChangeTranslations,
     /// A round. `tenths` is the time since the previous round, in tenths of a second. First the reports of ended
     /// connections are read. Then the connection `last` ends, if there is one. Then the sockets are scanned.
     Round { tenths: u8, last: Option<Index>, scan: Scan },
@@ -47,7 +45,6 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         6 => (pid, 0..REMOTES.len(), 0..=2_u8).prop_map(|(pid, remote, unknown)| Step::Open { pid, remote, unknown }),
         4 => any::<Index>().prop_map(Step::Close),
         1 => Just(Step::EndChild),
-        1 => Just(Step::ChangeTranslations),
         8 => (1..12_u8, any::<Option<Index>>(), scan).prop_map(|(tenths, last, scan)| Step::Round { tenths, last, scan }),
     ];
     vec(step, 1..40)
@@ -127,7 +124,6 @@ impl Model {
                     self.world.end(CHILD);
                 }
             }
-            Step::ChangeTranslations => self.world.nat.generation += 1,
             Step::Round { tenths, last, scan } => self.round(f64::from(*tenths) / 10.0, *last, *scan),
         }
     }

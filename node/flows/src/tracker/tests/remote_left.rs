@@ -55,7 +55,6 @@ fn old_connections_do_not_count_for_the_next_owner_even_when_they_end() {
     for end_source in [EndSource::Ebpf, EndSource::ScansOnly] {
         let mut world = marked(end_source, OPEN);
         for second in [10.0, 11.0, 100.0] {
-            world.nat.generation += 1;
             world.round(second, &[(WEB, &format!("{OPEN}\n{NEW}"))], Vec::new());
             world.expect("7.70/to/10.9.9.9/80 1/1");
         }

@@ -1,52 +1,45 @@
-//! Parses conntrack messages (`linux/netfilter/nfnetlink_conntrack.h`) of dumps and of events.
+//! Parses conntrack messages (`linux/netfilter/nfnetlink_conntrack.h`).
 
 use std::net::{IpAddr, SocketAddr};
 
 use topology::model::fact::Protocol;
 
-use super::{ConntrackChange, ConntrackEntry, ConntrackTuple};
+use super::{ConntrackEntry, ConntrackTuple};
 use crate::netlink;
 use crate::netlink::{DumpProgress, MalformedPayload, NetlinkError, attributes};
 
-/// `IPCTNL_MSG_CT_NEW` of `NFNL_SUBSYS_CTNETLINK`: an entry, in a dump and in events.
-pub(super) const ENTRY_SEEN: u16 = 0x100;
-/// `IPCTNL_MSG_CT_GET`: requests a dump.
+/// `IPCTNL_MSG_CT_NEW` of `NFNL_SUBSYS_CTNETLINK`: an entry.
+const ENTRY_SEEN: u16 = 0x100;
+/// `IPCTNL_MSG_CT_GET`: requests a dump, or one entry.
 pub(super) const ENTRY_GET: u16 = 0x101;
-/// `IPCTNL_MSG_CT_DELETE`: an entry that was removed.
-pub(super) const ENTRY_GONE: u16 = 0x102;
 /// Size of `struct nfgenmsg`, between the netlink header and the attributes.
-pub(super) const FAMILY_HEADER_BYTES: usize = 4;
+const FAMILY_HEADER_BYTES: usize = 4;
 
 /// `enum ctattr_type`, and the enums of nested attributes.
 pub(super) mod attribute {
     pub(in super::super) const TUPLE_ORIGINAL: u16 = 1;
     pub(super) const TUPLE_REPLY: u16 = 2;
-    pub(in super::super) const STATUS: u16 = 3;
+    pub(super) const STATUS: u16 = 3;
     pub(super) const PROTOCOL_INFO: u16 = 4;
-    pub(super) const COUNTERS_ORIGINAL: u16 = 9;
-    pub(super) const COUNTERS_REPLY: u16 = 10;
-    pub(super) const ZONE: u16 = 18;
-    pub(super) const TUPLE_IP: u16 = 1;
+    pub(in super::super) const ZONE: u16 = 18;
+    pub(in super::super) const TUPLE_IP: u16 = 1;
     pub(in super::super) const TUPLE_PROTOCOL: u16 = 2;
     pub(super) const TUPLE_ZONE: u16 = 3;
-    pub(super) const IP_V4_SOURCE: u16 = 1;
-    pub(super) const IP_V4_DESTINATION: u16 = 2;
-    pub(super) const IP_V6_SOURCE: u16 = 3;
-    pub(super) const IP_V6_DESTINATION: u16 = 4;
+    pub(in super::super) const IP_V4_SOURCE: u16 = 1;
+    pub(in super::super) const IP_V4_DESTINATION: u16 = 2;
+    pub(in super::super) const IP_V6_SOURCE: u16 = 3;
+    pub(in super::super) const IP_V6_DESTINATION: u16 = 4;
     pub(in super::super) const PROTOCOL_NUMBER: u16 = 1;
     pub(in super::super) const PROTOCOL_SOURCE_PORT: u16 = 2;
-    pub(super) const PROTOCOL_DESTINATION_PORT: u16 = 3;
+    pub(in super::super) const PROTOCOL_DESTINATION_PORT: u16 = 3;
     pub(super) const INFO_TCP: u16 = 1;
     pub(super) const TCP_STATE: u16 = 1;
-    pub(super) const COUNTERS_BYTES: u16 = 2;
 }
 
 /// `enum ip_conntrack_status`.
-pub(super) mod status {
+mod status {
     pub(super) const SEEN_REPLY: u32 = 1 << 1;
     pub(super) const ASSURED: u32 = 1 << 2;
-    pub(in super::super) const SOURCE_NAT: u32 = 1 << 4;
-    pub(in super::super) const DESTINATION_NAT: u32 = 1 << 5;
 }
 
 /// `enum tcp_conntrack`.
@@ -62,20 +55,18 @@ pub(super) mod protocol {
     pub(in super::super) const SCTP: u8 = 132;
 }
 
-/// Parses one datagram of a dump or of events, and appends its entries to `changes`. Protocols other than TCP, UDP and SCTP
+/// Parses one datagram of a response, and appends its entries to `entries`. Protocols other than TCP, UDP and SCTP
 /// have no ports and are skipped.
 ///
 /// # Errors
 /// [`NetlinkError`] if the kernel responds with an error, or if a message has an invalid length or malformed content. Entries
-/// before the error stay in `changes`.
-pub fn parse(datagram: &[u8], changes: &mut Vec<ConntrackChange>) -> Result<DumpProgress, NetlinkError> {
+/// before the error stay in `entries`.
+pub(super) fn parse(datagram: &[u8], entries: &mut Vec<ConntrackEntry>) -> Result<DumpProgress, NetlinkError> {
     netlink::parse(datagram, |message_type, payload| {
-        let change = match message_type {
-            ENTRY_SEEN => ConntrackChange::Seen,
-            ENTRY_GONE => ConntrackChange::Gone,
-            _ => return Ok(()), // newer kernels may send other messages
-        };
-        changes.extend(entry(payload).ok_or(MalformedPayload)?.map(change));
+        // Newer kernels may send other messages.
+        if message_type == ENTRY_SEEN {
+            entries.extend(entry(payload).ok_or(MalformedPayload)?);
+        }
         Ok(())
     })
 }
@@ -88,7 +79,6 @@ fn entry(payload: &[u8]) -> Option<Option<ConntrackEntry>> {
     let mut status = 0;
     let mut zone = None;
     let mut closed = false;
-    let mut bytes = [None; 2];
     for attribute in attributes(payload.get(FAMILY_HEADER_BYTES..)?) {
         let (kind, value) = attribute?;
         match kind {
@@ -96,8 +86,6 @@ fn entry(payload: &[u8]) -> Option<Option<ConntrackEntry>> {
             attribute::TUPLE_REPLY => reply = Some(direction(value)?),
             attribute::STATUS => status = u32::from_be_bytes(exactly(value)?),
             attribute::PROTOCOL_INFO => closed = is_closed(value)?,
-            attribute::COUNTERS_ORIGINAL => bytes[0] = bytes_counted(value)?,
-            attribute::COUNTERS_REPLY => bytes[1] = bytes_counted(value)?,
             attribute::ZONE => zone = Some(u16::from_be_bytes(exactly(value)?)),
             _ => {}
         }
@@ -114,7 +102,6 @@ fn entry(payload: &[u8]) -> Option<Option<ConntrackEntry>> {
         replied: status & status::SEEN_REPLY != 0,
         assured: status & status::ASSURED != 0,
         closed,
-        bytes: bytes[0].zip(bytes[1]).map(|(there, back)| [there, back]),
     }))
 }
 
@@ -193,15 +180,6 @@ fn is_closed(value: &[u8]) -> Option<bool> {
         }
     }
     Some(false)
-}
-
-/// Reads the byte count from a set of counters. `Some(None)` if the set has no byte count.
-fn bytes_counted(value: &[u8]) -> Option<Option<u64>> {
-    for attribute in attributes(value) {
-        let (attribute::COUNTERS_BYTES, bytes) = attribute? else { continue };
-        return Some(Some(u64::from_be_bytes(exactly(bytes)?)));
-    }
-    Some(None)
 }
 
 fn exactly<const N: usize>(value: &[u8]) -> Option<[u8; N]> {

@@ -14,7 +14,7 @@ use netlink_sys::protocols::NETLINK_ROUTE;
 use rustix::io::Errno;
 use topology::{Netns, ProcessId};
 
-use crate::netlink::{HEADER_BYTES, NetlinkSocket, write_header};
+use crate::netlink::{HEADER_BYTES, NetlinkSocket, write_attribute, write_header};
 use crate::netns::{NetnsProcesses, open_netns_of};
 
 /// `linux/rtnetlink.h`, `linux/net_namespace.h`.
@@ -106,8 +106,7 @@ fn exchange(netlink: &mut NetlinkSocket, request: &[u8]) -> Result<Option<i32>, 
 fn request(message_type: u16, flags: u16, attributes: &[(u16, i32)]) -> Vec<u8> {
     let mut bytes = vec![0; HEADER_BYTES + GENERIC_BYTES];
     for (kind, value) in attributes {
-        bytes.extend([8, *kind].map(u16::to_ne_bytes).as_flattened());
-        bytes.extend(value.to_ne_bytes());
+        write_attribute(&mut bytes, *kind, &value.to_ne_bytes());
     }
     write_header(&mut bytes, message_type, flags, 0);
     bytes

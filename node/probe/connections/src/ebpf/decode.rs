@@ -17,7 +17,7 @@ pub(super) type TaskBytes = [u8; 64];
 /// `struct flow`.
 pub(super) type FlowBytes = [u8; 72];
 /// `struct counters`.
-pub(super) type CountersBytes = [u8; 40];
+pub(super) type CountersBytes = [u8; 48];
 /// `struct holder`.
 pub(super) type HolderBytes = [u8; 32];
 /// `struct client`.
@@ -96,6 +96,7 @@ pub(super) fn ended(flow: &FlowBytes, counters: &CountersBytes, task: Option<Arc
         remote: address(at(flow, 32)),
         port,
         client_port,
+        last_client_port: u16::from_be_bytes(at(counters, 40)),
         totals: TrafficTotals {
             count: number(0),
             sent: number(1),
@@ -211,7 +212,10 @@ mod tests {
     }
 
     fn counters(numbers: [u64; 5]) -> CountersBytes {
-        numbers.map(u64::to_ne_bytes).concat().try_into().expect("40 bytes")
+        [&numbers.map(u64::to_ne_bytes).concat()[..], &4000_u16.to_be_bytes(), &[0; 6]]
+            .concat()
+            .try_into()
+            .expect("48 bytes")
     }
 
     #[test]
@@ -242,6 +246,7 @@ mod tests {
                 remote: remote.parse().expect("an address"),
                 port,
                 client_port: if ports.0 == port { ports.1 } else { ports.0 },
+                last_client_port: 4000,
                 totals: TrafficTotals { count: 1, sent: 2, received: 3, counters: Counters { retransmits: u64::MAX } },
                 rtt_micros: 150,
             };

@@ -103,6 +103,7 @@ fn ended(connection: &DestroyedConnection, known: Option<Direction>) -> EndedCon
         remote: remote.ip(),
         port: service.port(),
         client_port: client.port(),
+        last_client_port: client.port(),
         totals: TrafficTotals::of_one(counters),
         rtt_micros: counters.rtt_micros,
     }

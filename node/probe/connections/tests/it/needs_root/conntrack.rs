@@ -1,21 +1,15 @@
 //! Conntrack of this machine's kernel, in network namespaces that the tests create.
 
-mod follower;
 pub(crate) mod world;
 
 use std::collections::BTreeSet;
-use std::time::Instant;
 
 use connections::conntrack;
-use connections::conntrack::{
-    ConntrackEntry, ConntrackEventFilter, ConntrackListener, ConntrackListenerOptions, ConntrackTable, ENTRIES_MAX,
-};
+use connections::conntrack::{ConntrackEntry, ConntrackSnapshot, ENTRIES_MAX, NamespaceConntrack};
 use connections::netlink::DumpExtent;
-use flows::AddressTranslation;
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use testwait::WAIT_MAX;
-use topology::model::fact::Protocol;
-use world::{Connection, TestNetwork, UdpPair, addr};
+use flows::{AddressTranslation, SocketAddresses, TranslationLookup as _};
+use topology::model::fact::{Direction, Protocol};
+use world::{Connection, TestNetwork, UdpPair, addr, nft};
 
 /// TCP connections and UDP sockets of all tested kinds. They stay open.
 struct Traffic {
@@ -69,66 +63,16 @@ fn expected() -> BTreeSet<String> {
     lines.into_iter().map(str::to_owned).collect()
 }
 
-fn dump(world: &TestNetwork) -> Vec<ConntrackEntry> {
-    world.gateway.run(move || {
-        let mut entries = Vec::new();
-        let extent = conntrack::dump(ENTRIES_MAX, &mut entries);
-        assert_eq!(extent, Ok(DumpExtent::Whole));
-        entries
-    })
+fn dump(world: &TestNetwork, limit: usize) -> (Vec<ConntrackEntry>, DumpExtent) {
+    world.gateway.run(move || conntrack::dump(limit).expect("root may read conntrack"))
 }
 
-fn dumped(world: &TestNetwork) -> ConntrackTable {
-    let mut table = ConntrackTable::default();
-    table.resync(&dump(world), DumpExtent::Whole, Instant::now());
-    table
+fn snapshot(world: &TestNetwork) -> ConntrackSnapshot {
+    ConntrackSnapshot::new(world.gateway.run(NamespaceConntrack::read).expect("root may read conntrack"), Vec::new())
 }
 
-fn options() -> ConntrackListenerOptions {
-    ConntrackListenerOptions::new(ConntrackEventFilter { has_ipvs: false })
-}
-
-fn listen(world: &TestNetwork, options: ConntrackListenerOptions) -> ConntrackListener {
-    world.gateway.run(move || ConntrackListener::open(options).expect("root may listen"))
-}
-
-/// Reads events into the table until `is_enough` returns true.
-fn follow(
-    listener: &mut ConntrackListener,
-    table: &mut ConntrackTable,
-    mut is_enough: impl FnMut(&ConntrackTable) -> bool,
-) {
-    let start = Instant::now();
-    let mut changes = Vec::new();
-    loop {
-        let received = listener.receive(&mut changes).expect("a supported kernel");
-        assert!(!received.lost);
-        for change in changes.drain(..) {
-            table.apply(change, Instant::now());
-        }
-        if is_enough(table) {
-            return;
-        }
-        assert!(start.elapsed() < WAIT_MAX, "{:?}", lines(table.entries()));
-        let timeout = Timespec::try_from(WAIT_MAX).expect("a valid time");
-        let _ = poll(&mut [PollFd::new(&*listener, PollFlags::IN)], Some(&timeout));
-    }
-}
-
-/// Deletes all conntrack entries.
-fn flush(world: &TestNetwork) {
-    world.gateway.run(|| {
-        let netlink = netlink_sys::Socket::new(netlink_sys::protocols::NETLINK_NETFILTER).expect("a socket");
-        let delete_entry = 0x102_u16;
-        let request_and_acknowledge = 5_u16;
-        let words = [20_u32.to_ne_bytes(), [0; 4], 1_u32.to_ne_bytes(), [0; 4], [0; 4]];
-        let mut message = words.concat();
-        message[4..6].copy_from_slice(&delete_entry.to_ne_bytes());
-        message[6..8].copy_from_slice(&request_and_acknowledge.to_ne_bytes());
-        netlink.send_to(&message, &netlink_sys::SocketAddr::new(0, 0), 0).expect("the kernel reads it");
-        let (response, _) = netlink.recv_from_full().expect("a response");
-        assert_eq!(response[16..20], [0; 4], "the kernel's response to the deletion");
-    });
+fn socket(protocol: Protocol, direction: Direction, local: &str, remote: &str) -> SocketAddresses {
+    SocketAddresses { protocol, direction, local: addr(local), remote: addr(remote) }
 }
 
 #[test]
@@ -136,7 +80,7 @@ fn flush(world: &TestNetwork) {
 fn a_dump_has_all_translations_and_flows() {
     let world = TestNetwork::new();
     let _kept = traffic(&world);
-    assert_eq!(lines(dump(&world).iter()), expected());
+    assert_eq!(lines(dump(&world, ENTRIES_MAX).0.iter()), expected());
 }
 
 #[test]
@@ -147,25 +91,32 @@ fn a_dump_stops_at_its_limit() {
     for (limit, want) in
         [(0, DumpExtent::Truncated), (7, DumpExtent::Truncated), (8, DumpExtent::Whole), (9, DumpExtent::Whole)]
     {
-        let (extent, length) = world.gateway.run(move || {
-            let mut entries = Vec::new();
-            (conntrack::dump(limit, &mut entries), entries.len())
-        });
-        assert_eq!((extent, length), (Ok(want), limit.min(8)), "limit {limit}");
+        let (entries, extent) = dump(&world, limit);
+        assert_eq!((extent, entries.len()), (want, limit.min(8)), "limit {limit}");
     }
 }
 
 #[test]
 #[ignore = "needs root: run `make unit-as-root`"]
-fn events_and_dump_give_the_same_translations() {
+fn closed_connections_do_not_displace_other_entries() {
     let world = TestNetwork::new();
-    let mut listener = listen(&world, options());
+    for port in 41000..41100 {
+        world.connect(&world.server, port, "10.40.0.1:8080", "10.41.0.2:80").close();
+    }
     let _kept = traffic(&world);
-    let dumped = dumped(&world);
-    let mut table = ConntrackTable::default();
-    // For translated TCP, events arrive only when an entry is new or removed, so the table from events does not know whether
-    // a connection was served. Therefore this test compares the translations and not the flags.
-    follow(&mut listener, &mut table, |table| table.len() == dumped.len());
+    let (entries, extent) = dump(&world, 40);
+    assert_eq!(extent, DumpExtent::Whole);
+    assert!(lines(entries.iter()).is_superset(&expected()));
+}
+
+#[test]
+#[ignore = "needs root: run `make unit-as-root`"]
+fn a_query_gives_the_translation_that_the_next_dump_will_have() {
+    let world = TestNetwork::new();
+    let before = snapshot(&world);
+    let _kept = traffic(&world);
+    world.connect(&world.server, 40010, "10.40.0.1:8080", "10.41.0.2:80").close();
+    let after = snapshot(&world);
     for (protocol, client, named, server, appears) in [
         (Protocol::Tcp, "10.40.0.2:40001", "10.40.0.1:8080", "10.41.0.2:80", "10.40.0.2:40001"),
         (Protocol::Tcp, "10.40.0.2:40002", "10.41.0.2:81", "10.41.0.2:81", "10.41.0.1:40002"),
@@ -174,81 +125,40 @@ fn events_and_dump_give_the_same_translations() {
         (Protocol::Udp, "10.40.0.2:40006", "10.40.0.1:5300", "10.41.0.2:53", "10.40.0.2:40006"),
         (Protocol::Udp, "10.40.0.2:40007", "10.41.0.2:54", "10.41.0.2:54", "10.41.0.1:40007"),
         (Protocol::Udp, "[fd40::2]:40009", "[fd40::1]:5300", "[fd41::2]:53", "[fd40::2]:40009"),
+        (Protocol::Tcp, "10.40.0.2:40010", "10.40.0.1:8080", "10.41.0.2:80", "10.40.0.2:40010"),
     ] {
-        let [client, named, server, appears] = [client, named, server, appears].map(addr);
-        for table in [&table, &dumped] {
-            let there = AddressTranslation { source: appears, destination: server };
-            let back = AddressTranslation { source: client, destination: named };
-            assert_eq!(table.outgoing(protocol, client, named), Some(there));
-            assert_eq!(table.incoming(protocol, server, appears), Some(back));
+        for (socket, [source, destination]) in [
+            (socket(protocol, Direction::Outgoing, client, named), [appears, server]),
+            (socket(protocol, Direction::Incoming, server, appears), [client, named]),
+        ] {
+            let want = Some(AddressTranslation { source: addr(source), destination: addr(destination) });
+            assert_eq!(
+                [before.dumped(socket), before.ask(socket), after.dumped(socket)],
+                [None, want, want],
+                "{socket:?}"
+            );
         }
     }
-}
-
-#[test]
-#[ignore = "needs root: run `make unit-as-root`"]
-fn a_destroyed_entry_is_removed_but_its_translation_stays() {
-    let world = TestNetwork::new();
-    let mut listener = listen(&world, options());
-    let _kept = traffic(&world);
-    world.connect(&world.server, 40010, "10.40.0.1:8080", "10.41.0.2:80").close();
-    let mut table = ConntrackTable::default();
-    follow(&mut listener, &mut table, |table| table.len() == 9);
-    flush(&world);
-    follow(&mut listener, &mut table, ConntrackTable::is_empty);
-    for client in ["10.40.0.2:40001", "10.40.0.2:40010"] {
-        assert!(table.outgoing(Protocol::Tcp, addr(client), addr("10.40.0.1:8080")).is_some(), "{client}");
+    // An untranslated connection, an unknown one, and the wrong end of a translated one.
+    for (direction, local, remote) in [
+        (Direction::Outgoing, "[fd40::2]:40005", "[fd41::2]:82"),
+        (Direction::Outgoing, "10.40.0.2:40099", "10.40.0.1:8080"),
+        (Direction::Incoming, "10.40.0.2:40001", "10.40.0.1:8080"),
+    ] {
+        assert_eq!(before.ask(socket(Protocol::Tcp, direction, local, remote)), None, "{local}");
     }
 }
 
 #[test]
 #[ignore = "needs root: run `make unit-as-root`"]
-fn a_queue_overflow_is_reported_and_a_dump_corrects_the_table() {
-    const FLOWS: u16 = 200; // more events than the listener's buffer can hold
+fn a_query_searches_the_zones_in_which_the_last_dump_had_translations() {
     let world = TestNetwork::new();
-    let mut listener = listen(&world, ConntrackListenerOptions { buffer_bytes: 4096, ..options() });
-    let UdpPair { there, mut here } = world.ask(20000, "10.41.0.2:53", "10.41.0.2:53");
-    let mut kept = vec![there];
-    for port in 20001..20000 + FLOWS {
-        let there = world.client.run(move || std::net::UdpSocket::bind(("10.40.0.2", port)).expect("the port is free"));
-        let pair = UdpPair { there, here };
-        pair.exchange(addr("10.41.0.2:53"));
-        here = pair.here;
-        kept.push(pair.there);
-    }
-    let mut changes = Vec::new();
-    let received = listener.receive(&mut changes).expect("a loss is no error");
-    assert!(received.lost && !received.more);
-    assert!(changes.len() < usize::from(FLOWS));
-    let mut table = ConntrackTable::default();
-    for change in changes.drain(..) {
-        table.apply(change, Instant::now());
-    }
-    let want = dump(&world);
-    assert_eq!(want.len(), usize::from(FLOWS));
-    table.resync(&want, DumpExtent::Whole, Instant::now());
-    assert_eq!(lines(table.entries()), lines(want.iter()));
-    let _more = world.ask(40007, "10.41.0.2:54", "10.41.0.2:54");
-    let received = listener.receive(&mut changes).expect("the listener still works");
-    assert!(!received.lost && received.datagrams > 0, "events arrive again");
-}
-
-#[test]
-#[ignore = "needs root: run `make unit-as-root`"]
-fn entries_older_than_the_listener_are_removed_by_a_dump() {
-    let world = TestNetwork::new();
-    let _kept = world.ask(40008, "[fd41::2]:55", "[fd41::2]:55");
-    let mut listener = listen(&world, options());
-    let mut table = dumped(&world);
-    assert_eq!(table.len(), 1);
-    flush(&world);
-    // The kernel may or may not send an event for the deleted entry. This depends on the kernel's settings and on other
-    // listeners.
-    let mut changes = Vec::new();
-    listener.receive(&mut changes).expect("a supported kernel");
-    for change in changes {
-        table.apply(change, Instant::now());
-    }
-    table.resync(&dump(&world), DumpExtent::Whole, Instant::now());
-    assert!(table.is_empty());
+    world
+        .gateway
+        .run(|| nft("table ip zones { chain early { type filter hook prerouting priority raw; ct zone set 7; }; }"));
+    let _earlier = world.connect(&world.server, 40001, "10.40.0.1:8080", "10.41.0.2:80");
+    let snapshot = snapshot(&world);
+    let _later = world.connect(&world.server, 40002, "10.41.0.2:81", "10.41.0.2:81");
+    let found = snapshot.ask(socket(Protocol::Tcp, Direction::Outgoing, "10.40.0.2:40002", "10.41.0.2:81"));
+    assert_eq!(found.map(|translation| translation.source), Some(addr("10.41.0.1:40002")));
 }
