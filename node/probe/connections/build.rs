@@ -21,9 +21,7 @@ const OBJECTS: [(&str, &str, &[&str]); 3] = [
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=build.rs");
     println!("cargo::rerun-if-env-changed=CLANG");
-    for source in ["tracer.bpf.c", "requests.bpf.c", "kernel.h", "requests"] {
-        println!("cargo::rerun-if-changed={SOURCES}/{source}");
-    }
+    println!("cargo::rerun-if-changed={SOURCES}");
     let directory = PathBuf::from(env::var("OUT_DIR")?);
     let shared = std::fs::read_to_string(format!("{SOURCES}/requests/shared.h"))?;
     std::fs::write(directory.join("shared.rs"), String::from_iter(shared.lines().filter_map(translate)))?;

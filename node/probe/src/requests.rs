@@ -5,7 +5,8 @@
 //!                                                                             └─▶ signals ─▶ detector
 //! ```
 //!
-//! The programs cost CPU time for each packet. Above their budget, they are attached only for some rounds.
+//! The programs cost CPU time for each packet. On a busy host, they count only a sample of the requests of busy connections: see
+//! `sampling.h`.
 
 mod namespaces;
 mod owners;
@@ -15,7 +16,7 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use connections::ebpf::RequestCounter;
+use connections::ebpf::{RequestCounter, root_cgroup};
 use flows::{CERTIFICATE_CLIENT, CheckConnections};
 use limits::Backoff;
 use probe_base::cgroup::CgroupMounts;
@@ -35,20 +36,15 @@ use crate::certificates::{TlsNews, TlsPorts};
 use namespaces::NamespaceFinder;
 use tally::Tally;
 
-/// The costs of this source include those in the kernel. [`BUDGET`] limits them, so the interval never has to grow.
+/// The costs of this source include those in the kernel, which a longer interval would not lower. So the budget is never reached. The
+/// number of rows limits the cost of a round.
 const SCHEDULE: ProbeSchedule =
-    ProbeSchedule { name: SourceId::Requests, other_sources: &[], base: Duration::from_secs(2), budget: 1.0 };
-
-/// The mean share of one CPU for the programs and the rounds together.
-const BUDGET: f64 = 0.03;
-
-/// Maximum CPU time that is saved for a peak, in seconds.
-const SAVED_MAX: f64 = 0.3;
+    ProbeSchedule { name: SourceId::Requests, other_sources: &[], base: Duration::from_secs(2), budget: 1024.0 };
 
 /// A DNS query has no response after this time. The C library waits as long.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// For this time after a pause or a loss, the status says so.
+/// For this time after a sample or a loss, the status says so.
 const REPORTED_FOR: Duration = Duration::from_secs(60);
 
 /// The cgroups of processes are read again after this time, because a process can move.
@@ -82,17 +78,12 @@ pub fn spawn(
             }
             let graph = facts.borrow().clone();
             let checks = checks.borrow().clone();
-            match probe
-                .as_mut()
-                .map_err(|reason| reason.clone())
-                .and_then(|probe| probe.round(&graph, &checks, now.clock))
-            {
+            match probe.as_mut().map(|probe| probe.round(&graph, &checks, now.clock)) {
                 Ok((found, report)) => {
                     signals.send(found);
                     report
                 }
                 Err(reason) => {
-                    probe = Err(reason.clone());
                     let reason = format!("{reason}; edges have no requests, errors and latency");
                     let status = SourceStatus { state: SourceState::Off, mode: "cgroup_skb".into(), reason };
                     let updates = vec![ProbeUpdate::Requests(RequestReport::default())];
@@ -114,90 +105,66 @@ struct RequestProbe {
     cgroups_since: Instant,
     tls_ports: TlsPorts,
     read_at: Instant,
-    /// CPU time in seconds that the programs may still use. They pause while it is negative.
-    saved: f64,
-    paused_at: Option<Instant>,
+    /// When the programs have last counted only a sample.
+    sampled_at: Option<Instant>,
     /// Number of lost events, and the time of the last one.
     lost: (u64, Option<Instant>),
 }
 
 impl RequestProbe {
     fn load(proc_root: &Path, tls_ports: TlsPorts) -> Result<Self, String> {
-        // In its own cgroup namespace, a peer would see only its own sockets.
-        let is_inside =
-            std::fs::read_to_string(proc_root.join("1/cgroup")).is_ok_and(|cgroups| cgroups.contains("0::/.."));
-        let mounts = CgroupMounts::read(proc_root);
-        let cgroup = mounts.unified_root().filter(|_| !is_inside);
-        let cgroup = cgroup.ok_or("the root of cgroup v2 is not mounted, or is outside the cgroup namespace")?;
+        let cgroup = root_cgroup(proc_root).map_err(|error| error.to_string())?;
         let counter = RequestCounter::load(&cgroup).map_err(|error| error.to_string())?;
         Ok(Self {
             counter,
             namespaces: NamespaceFinder::default(),
             tally: Tally::default(),
             proc_root: proc_root.to_owned(),
-            mounts,
+            mounts: CgroupMounts::read(proc_root),
             cgroups: HashMap::new(),
             cgroups_since: Instant::now(),
             tls_ports,
             read_at: Instant::now(),
-            saved: SAVED_MAX,
-            paused_at: None,
+            sampled_at: None,
             lost: (0, None),
         })
     }
 
-    fn round(
-        &mut self,
-        graph: &HostGraph,
-        checks: &CheckConnections,
-        now: Instant,
-    ) -> Result<(Vec<Signal>, RoundReport), String> {
+    fn round(&mut self, graph: &HostGraph, checks: &CheckConnections, now: Instant) -> (Vec<Signal>, RoundReport) {
         let period = now.saturating_duration_since(self.read_at);
         self.read_at = self.read_at.max(now);
-        let was_attached = self.counter.is_attached();
         let (cpu_time, lost) = self.counter.take_costs();
-        self.saved = (self.saved + period.as_secs_f64() * BUDGET - cpu_time.as_secs_f64()).min(SAVED_MAX);
-        self.counter.set_attached(self.saved >= 0.0).map_err(|error| error.to_string())?;
-        self.paused_at = (self.saved < 0.0).then_some(now).or(self.paused_at);
         let is_recent = |at: Option<Instant>| at.is_some_and(|at| now.saturating_duration_since(at) < REPORTED_FOR);
-        let mut signals = vec![Signal::RequestsPaused];
-        let mut updates = Vec::new();
-        let began = schedule::thread_cpu_time();
-        if was_attached {
-            let mut rows =
-                [self.counter.take_rows(), self.counter.take_unanswered(QUERY_TIMEOUT), self.counter.waiting()]
-                    .concat();
-            rows.retain(|row| row.key.remote != CERTIFICATE_CLIENT);
-            if now.saturating_duration_since(self.cgroups_since) >= CGROUPS_KEPT {
-                self.cgroups.clear();
-                self.cgroups_since = now;
-            }
-            let mut cgroup_of = |process: ProcessId| {
-                *self.cgroups.entry(process).or_insert_with(|| self.mounts.inode_of(&self.proc_root, process.pid))
-            };
-            if self.counter.basic_because().is_some() {
-                rows = self.namespaces.assign(graph, &mut cgroup_of, rows);
-            }
-            rows.retain(|row| !checks.contains(row.key.netns, row.key.direction, row.key.port, row.key.remote));
-            for row in rows.iter().filter(|row| row.shows_tls && row.key.direction == Direction::Incoming) {
-                self.tls_ports.note((row.key.netns, row.key.port), TlsNews::Succeeded);
-            }
-            rows.retain(|row| !(row.shows_tls && row.key.protocol == RequestProtocol::Tls));
-            signals = self.tally.take(graph, &mut cgroup_of, rows, period);
-            for signal in &signals {
-                if let Signal::Requests { netns, port, direction: Direction::Incoming, counts, .. } = signal
-                    && counts.details.failed_handshakes > 0
-                {
-                    self.tls_ports.note((*netns, *port), TlsNews::Failed);
-                }
-            }
-            let mut report = self.tally.report(is_recent(self.paused_at));
-            self.lost.1 = RequestSample::keep_busiest(&mut report.flows).then_some(now).or(self.lost.1);
-            updates.push(ProbeUpdate::Requests(report));
-        } else {
-            self.tally.begin_round(Duration::ZERO);
+        let mut rows =
+            [self.counter.take_rows(), self.counter.take_unanswered(QUERY_TIMEOUT), self.counter.waiting()].concat();
+        rows.retain(|row| row.key.remote != CERTIFICATE_CLIENT);
+        if now.saturating_duration_since(self.cgroups_since) >= CGROUPS_KEPT {
+            self.cgroups.clear();
+            self.cgroups_since = now;
         }
-        self.saved -= schedule::thread_cpu_time().saturating_sub(began).as_secs_f64();
+        let mut cgroup_of = |process: ProcessId| {
+            *self.cgroups.entry(process).or_insert_with(|| self.mounts.inode_of(&self.proc_root, process.pid))
+        };
+        if self.counter.basic_because().is_some() {
+            rows = self.namespaces.assign(graph, &mut cgroup_of, rows);
+        }
+        rows.retain(|row| !checks.contains(row.key.netns, row.key.direction, row.key.port, row.key.remote));
+        for row in rows.iter().filter(|row| row.shows_tls && row.key.direction == Direction::Incoming) {
+            self.tls_ports.note((row.key.netns, row.key.port), TlsNews::Succeeded);
+        }
+        rows.retain(|row| !(row.shows_tls && row.key.protocol == RequestProtocol::Tls));
+        self.sampled_at = rows.iter().any(|row| row.is_sampled).then_some(now).or(self.sampled_at);
+        let signals = self.tally.take(graph, &mut cgroup_of, rows, period);
+        for signal in &signals {
+            if let Signal::Requests { netns, port, direction: Direction::Incoming, counts, .. } = signal
+                && counts.details.failed_handshakes > 0
+            {
+                self.tls_ports.note((*netns, *port), TlsNews::Failed);
+            }
+        }
+        let mut report = self.tally.report();
+        self.lost.1 = RequestSample::keep_busiest(&mut report.flows).then_some(now).or(self.lost.1);
+        let mut updates = vec![ProbeUpdate::Requests(report)];
         if lost > self.lost.0 {
             self.lost = (lost, Some(now));
             updates.push(ProbeUpdate::Lost(SourceId::Requests, lost));
@@ -209,9 +176,9 @@ impl RequestProbe {
         let reason = overload.or_else(|| self.counter.basic_because().map(refusal));
         let status = SourceStatus {
             state: if reason.is_some() { SourceState::Degraded } else { SourceState::Ok },
-            mode: if is_recent(self.paused_at) { "cgroup_skb, sampled" } else { "cgroup_skb" }.into(),
+            mode: if is_recent(self.sampled_at) { "cgroup_skb, sampled" } else { "cgroup_skb" }.into(),
             reason: reason.unwrap_or_default(),
         };
-        Ok((signals, RoundReport { updates, status, other_threads_cpu_time: cpu_time }))
+        (signals, RoundReport { updates, status, other_threads_cpu_time: cpu_time })
     }
 }

@@ -159,7 +159,13 @@ struct tuple_v6 {
 
 struct __sk_buff {
 	u32 len;
-	u32 before_sk[41];
+	u32 before_data[18];
+#ifdef __bpf__
+	u32 data, data_end; /* the verifier makes them pointers */
+#else
+	unsigned long data, data_end;
+#endif
+	u32 before_sk[21];
 	struct bpf_sock *sk;
 };
 
@@ -168,6 +174,7 @@ struct __sk_buff {
 #define ETIMEDOUT 110
 #define ECONNREFUSED 111
 #define SOCK_STREAM 1
+#define SOCK_DGRAM 2
 #define AF_INET 2
 #define AF_INET6 10
 #define IPPROTO_TCP 6
@@ -219,6 +226,7 @@ HELPER(1, void *, bpf_map_lookup_elem, (void *map, const void *key));
 HELPER(2, long, bpf_map_update_elem, (void *map, const void *key, const void *value, u64 flags));
 HELPER(3, long, bpf_map_delete_elem, (void *map, const void *key));
 HELPER(5, u64, bpf_ktime_get_ns, (void));
+HELPER(7, u32, bpf_get_prandom_u32, (void));
 HELPER(26, long, bpf_skb_load_bytes, (const void *skb, u32 offset, void *to, u32 size));
 HELPER(35, struct task_struct *, bpf_get_current_task, (void));
 HELPER(84, struct bpf_sock *, bpf_sk_lookup_tcp, (void *skb, void *tuple, u32 size, u64 netns, u64 flags));
@@ -231,6 +239,8 @@ HELPER(125, u64, bpf_ktime_get_boot_ns, (void));
 HELPER(127, long, bpf_seq_write, (struct seq_file *to, const void *data, u32 size));
 HELPER(128, u64, bpf_sk_cgroup_id, (void *sk));
 HELPER(130, long, bpf_ringbuf_output, (void *ring, void *data, u64 size, u64 flags));
+HELPER(131, void *, bpf_ringbuf_reserve, (void *ring, u64 size, u64 flags));
+HELPER(132, void, bpf_ringbuf_submit, (void *data, u64 flags));
 HELPER(137, struct tcp_sock *, bpf_skc_to_tcp_sock, (void *sk));
 
 /* Reads a field through a pointer whose type the verifier does not know. The result is 0 if the address is invalid. */

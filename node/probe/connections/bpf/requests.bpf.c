@@ -12,17 +12,17 @@
  */
 
 #include "kernel.h"
+#include "headers.h"
 #include "requests/shared.h"
 #include "requests/packet.h"
 #include "requests/socket.h"
+#include "requests/sampling.h"
 #include "requests/rows.h"
 #include "requests/waiting.h"
 #include "requests/protocols.h"
 #include "requests/turns.h"
 
 char LICENSE[] SECTION("license") = "GPL";
-
-#define ALLOW 1
 
 struct {
 	NUMBER(type, SK_STORAGE);
@@ -34,21 +34,18 @@ struct {
 #include "requests/dns.h"
 
 /* Reads the header of TCP (RFC 9293). Returns 0 unless the packet has data, FIN or RST. */
-INLINE int parse(struct __sk_buff *skb, u32 offset, struct packet *packet)
+INLINE int parse(struct __sk_buff *skb, const struct headers *headers, struct packet *packet)
 {
-	struct {
-		u32 ports, seq, ack;
-		u8 words, flags;
-	} tcp;
+	const u8 *tcp = headers->transport;
 
-	if (bpf_skb_load_bytes(skb, offset, &tcp, 14) || tcp.flags & SYN)
+	if (!has_bytes(skb, tcp, TCP_BYTES))
 		return 0;
-	packet->offset = offset + (tcp.words >> 4) * 4;
+	packet->flags = tcp[13];
+	packet->offset = headers->offset + (tcp[12] >> 4) * 4;
 	packet->length = skb->len > packet->offset ? skb->len - packet->offset : 0;
-	packet->seq = BIG32(tcp.seq);
-	packet->ack = BIG32(tcp.ack);
-	packet->flags = tcp.flags;
-	return packet->length || tcp.flags & (FIN | RST);
+	packet->seq = BIG32(*(const u32 *)&tcp[4]);
+	packet->ack = BIG32(*(const u32 *)&tcp[8]);
+	return !(packet->flags & SYN) && (packet->length || packet->flags & (FIN | RST));
 }
 
 #ifndef BASIC
@@ -74,14 +71,18 @@ INLINE void observe_http2(struct __sk_buff *skb, struct connection *connection, 
 }
 #endif
 
-INLINE void observe_tcp(struct __sk_buff *skb, struct bpf_sock *sk, u32 offset, u32 is_egress, int is_v4)
+/* The cheap checks come first: a bare ACK, a request outside the sample and the rest of a response all leave early. */
+INLINE void observe_tcp(struct __sk_buff *skb, const struct headers *headers, u32 is_egress)
 {
 	struct packet packet = {};
-	struct event event = {};
 
-	if (sk->state == TCP_LISTEN || !parse(skb, offset, &packet))
+	if (!parse(skb, headers, &packet))
 		return;
-	tcp_end *tcp = end_of_tcp(skb, sk, is_v4);
+	struct bpf_sock *sk = full_socket(skb);
+
+	if (!sk || sk->state == TCP_LISTEN)
+		return;
+	tcp_end *tcp = end_of_tcp(skb, sk, headers->is_v4);
 	struct connection *connection = bpf_sk_storage_get(&connections, sk, 0, BPF_SK_STORAGE_GET_F_CREATE);
 
 	if (!tcp || !connection || !is_counted(connection->protocol))
@@ -89,16 +90,17 @@ INLINE void observe_tcp(struct __sk_buff *skb, struct bpf_sock *sk, u32 offset, 
 	u32 own_side = side_of(tcp);
 	u64 side = own_side ^ !is_egress;
 
+	if (skips(connection, &packet, side))
+		return;
 	if (side == SERVER && continues_response(connection, &packet)) {
 		connection->next_seq[SERVER] += packet.length;
 		connection->small_from = 0;
 		return;
 	}
+	struct event event = { .is_sample = connection->sampling == IN_SAMPLE };
 	u64 now = bpf_ktime_get_ns();
 	int has_turns = connection->protocol != HTTP2;
 
-	if (connection->asked_ns < attached_ns())
-		connection->turn = NONE;
 	asm volatile("" : "+r"(side));
 	side &= 1;
 	if (has_turns && packet.length) {
@@ -121,22 +123,17 @@ INLINE void observe_tcp(struct __sk_buff *skb, struct bpf_sock *sk, u32 offset, 
 		add_to_tcp(tcp, connection->protocol, &event);
 }
 
-/* Reads the header of IP (RFC 791, 8200). */
 INLINE void observe(struct __sk_buff *skb, u32 is_egress)
 {
-	struct bpf_sock *sk = full_socket(skb);
-	u8 ip[10];
+	struct headers headers;
 
 	count(is_egress ? EGRESS_RUNS : INGRESS_RUNS);
-	if (!sk || bpf_skb_load_bytes(skb, 0, ip, sizeof(ip)))
+	if (!find_headers(skb, &headers))
 		return;
-	int is_v4 = ip[0] >> 4 == 4;
-	u32 offset = is_v4 ? (ip[0] & 0xf) * 4 : 40, protocol = is_v4 ? ip[9] : ip[6];
-
-	if (protocol == IPPROTO_TCP)
-		observe_tcp(skb, sk, offset, is_egress, is_v4);
-	else if (protocol == IPPROTO_UDP)
-		observe_udp(skb, sk, offset, is_egress, is_v4);
+	if (headers.protocol == IPPROTO_TCP)
+		observe_tcp(skb, &headers, is_egress);
+	else if (headers.protocol == IPPROTO_UDP)
+		observe_udp(skb, headers.offset, is_egress, headers.is_v4);
 }
 
 SECTION("cgroup_skb/ingress")

@@ -10,13 +10,15 @@
 //!
 //! A flow is all connections of one process with the same addresses, service port and direction. Open connections
 //! are not reported, because the socket tables list them. A second BPF program lists which process holds which socket,
-//! faster than a walk through `/proc`. The [`RequestCounter`] has its own object, so a kernel can refuse it alone.
+//! faster than a walk through `/proc`. The [`RequestCounter`] has its own object, so a kernel can refuse
+//! it alone.
 
 mod account;
 mod counter;
 mod decode;
 mod load_error;
 mod loader;
+mod packet_programs;
 mod series_clients;
 mod shared;
 mod tracer;
@@ -33,6 +35,7 @@ use topology::model::fact::Failure;
 
 pub use counter::{RequestCounter, RequestKey, RequestRow};
 pub use load_error::LoadError;
+pub use packet_programs::{NoRootCgroup, root_cgroup};
 pub use tracer::{NewConnectionEvents, Tracer};
 pub use watch::{TracerNews, Watcher, watch};
 

@@ -18,6 +18,9 @@ const RECENT_ROUNDS: usize = 8;
 /// Number of rounds for which a row waits, because the facts do not have its flow yet.
 pub(super) const WAITING_ROUNDS: u8 = 3;
 
+/// The same for DNS, whose flows come from the dumps of conntrack.
+const DNS_WAITING_ROUNDS: u8 = 6;
+
 /// With more packets out of turn for each request, a connection is multiplexed. HTTP/1 has none, PostgreSQL 0.1, and HTTP/2 with
 /// concurrent requests 0.8 or more.
 const OUT_OF_TURN_MAX: f64 = 0.3;
@@ -32,6 +35,8 @@ struct Series {
     rounds: VecDeque<(RequestCounts, Duration)>,
     protocol: Option<RequestProtocol>,
     totals: [u64; 3],
+    /// For this number of rounds, `rounds` still has estimates.
+    sampled_rounds: usize,
     /// The key of its last row.
     key: Option<RequestKey>,
 }
@@ -88,7 +93,8 @@ impl Tally {
                 let last_key = self.flows.get(&flow.serial).and_then(|series| series.key);
                 last_key.is_some_and(|last| last.cgroup == row.key.cgroup) || !owners.is_in_other_cgroup(flow, &row.key)
             });
-            if !is_certain && waited < WAITING_ROUNDS {
+            let patience = if protocol == RequestProtocol::Dns { DNS_WAITING_ROUNDS } else { WAITING_ROUNDS };
+            if !is_certain && waited < patience {
                 self.waiting.push((row, waited + 1));
                 continue;
             }
@@ -124,8 +130,7 @@ impl Tally {
         signals
     }
 
-    /// `period` is the time in which the programs have counted.
-    pub(super) fn begin_round(&mut self, period: Duration) {
+    fn begin_round(&mut self, period: Duration) {
         self.flows.values_mut().chain(self.containers.values_mut()).for_each(|series| series.begin_round(period));
     }
 
@@ -142,10 +147,10 @@ impl Tally {
         row
     }
 
-    pub(super) fn report(&self, is_sampled: bool) -> RequestReport {
+    pub(super) fn report(&self) -> RequestReport {
         RequestReport {
-            flows: self.flows.iter().map(|(serial, series)| (*serial, series.sample(is_sampled))).collect(),
-            containers: self.containers.iter().map(|(id, series)| (*id, series.sample(is_sampled).rates())).collect(),
+            flows: self.flows.iter().map(|(serial, series)| (*serial, series.sample())).collect(),
+            containers: self.containers.iter().map(|(id, series)| (*id, series.sample().rates())).collect(),
         }
     }
 }
@@ -155,6 +160,7 @@ impl Series {
         if self.rounds.len() >= RECENT_ROUNDS {
             self.rounds.pop_front();
         }
+        self.sampled_rounds = self.sampled_rounds.saturating_sub(1);
         self.rounds.push_back((RequestCounts::default(), period));
     }
 
@@ -166,7 +172,7 @@ impl Series {
         self.totals.iter_mut().zip(other.totals).for_each(|(total, more)| *total += more);
     }
 
-    fn add(&mut self, RequestRow { key, counts, .. }: &RequestRow, period: Duration, waited: u8) {
+    fn add(&mut self, RequestRow { key, counts, is_sampled, .. }: &RequestRow, period: Duration, waited: u8) {
         let has_recent = self.rounds.iter().any(|(counts, _)| counts.requests() > 0);
         self.protocol = Some(match self.protocol.filter(|_| has_recent) {
             // The turns so far were no requests either.
@@ -181,18 +187,22 @@ impl Series {
         while self.rounds.len() <= waited.into() {
             self.begin_round(period);
         }
+        if *is_sampled {
+            self.sampled_rounds = RECENT_ROUNDS;
+        }
         self.rounds.back_mut().into_iter().for_each(|(sum, _)| sum.add(counts));
         let more = [counts.requests(), counts.failures(), counts.client_errors.into()];
         self.totals.iter_mut().zip(more).for_each(|(total, more)| *total += more);
     }
 
-    fn sample(&self, is_sampled: bool) -> RequestSample {
+    fn sample(&self) -> RequestSample {
         let mut recent = RequestCounts::default();
         self.rounds.iter().for_each(|(counts, _)| recent.add(counts));
         let newest = self.rounds.back().map(|(counts, _)| (counts.details.waiting, counts.details.waited_micros));
         (recent.details.waiting, recent.details.waited_micros) = newest.unwrap_or_default();
         let period_ms = self.rounds.iter().map(|(_, period)| period.as_millis() as u64).sum::<u64>().max(1000);
         let rate = (recent.requests() * 100_000).div_ceil(period_ms);
+        let is_sampled = self.sampled_rounds > 0;
         RequestSample { protocol: self.protocol.unwrap_or_default(), recent, rate, totals: self.totals, is_sampled }
     }
 }
@@ -224,12 +234,7 @@ mod tests {
             let remote = remote.parse().unwrap();
             let protocol = RequestProtocol::Tls;
             let key = RequestKey { netns: Netns(1), cgroup: 0, direction, remote, port: 443, protocol };
-            RequestRow {
-                key,
-                counts: RequestCounts { responses, ..RequestCounts::default() },
-                out_of_turn,
-                shows_tls: false,
-            }
+            RequestRow { out_of_turn, ..RequestRow::new(key, RequestCounts { responses, ..RequestCounts::default() }) }
         };
         tally.take(
             &writer.cluster().host(&host).unwrap().graph,
@@ -237,7 +242,7 @@ mod tests {
             rows.iter().map(row).collect(),
             Duration::from_secs(2),
         );
-        tally.report(false).flows.iter().map(|(serial, sample)| (*serial, sample.totals[0])).collect()
+        tally.report().flows.iter().map(|(serial, sample)| (*serial, sample.totals[0])).collect()
     }
 
     #[test]
@@ -262,14 +267,14 @@ mod tests {
         }
         let key = RequestKey { netns: Netns(1), cgroup, direction, remote, port: 443, protocol: RequestProtocol::Tls };
         let counts = RequestCounts { responses: 1, ..RequestCounts::default() };
-        let rows = vec![RequestRow { key, counts, out_of_turn: 0, shows_tls: false }];
+        let rows = vec![RequestRow::new(key, counts)];
         tally.take(
             &writer.cluster().host(&host).unwrap().graph,
             &mut |process| Some(process.pid),
             rows,
             Duration::from_secs(2),
         );
-        tally.report(false).flows.iter().map(|(serial, sample)| (*serial, sample.totals[0])).collect()
+        tally.report().flows.iter().map(|(serial, sample)| (*serial, sample.totals[0])).collect()
     }
 
     #[test]
@@ -292,12 +297,12 @@ mod tests {
         let key =
             RequestKey { netns: Netns(1), cgroup: 0, direction, remote, port: 80, protocol: RequestProtocol::Http };
         let counts = RequestCounts { responses: 1, ..RequestCounts::default() };
-        let rows = vec![RequestRow { key, counts, out_of_turn: 0, shows_tls: false }];
+        let rows = vec![RequestRow::new(key, counts)];
         let mut tally = Tally::default();
         let signals =
             tally.take(&writer.cluster().host(&host).unwrap().graph, &mut |_| None, rows, Duration::from_secs(2));
         assert!(matches!(signals[..], [Signal::Requests { flow: Some(_), .. }]), "{signals:?}");
-        assert!(tally.report(false).flows.is_empty());
+        assert!(tally.report().flows.is_empty());
     }
 
     #[test]

@@ -271,7 +271,7 @@ pub struct RequestSample {
     pub rate: u64,
     /// Number of all counted requests, of the failed ones, and of those with the status 4xx.
     pub totals: [u64; 3],
-    /// Whether the host counts only for a part of the time.
+    /// Whether the recent numbers are estimated from a sample of the requests.
     pub is_sampled: bool,
 }
 
@@ -412,7 +412,7 @@ pub struct RequestMetrics {
     pub total_errors: Option<u64>,
     /// Number of those with the status 4xx.
     pub total_client_errors: Option<u64>,
-    /// Whether the host counts only for a part of the time, to stay within its CPU budget. The totals are too low then.
+    /// Whether the numbers are estimated from a sample of the requests, because the host is very busy.
     pub sampled: bool,
     /// The class of the most frequent error. Errors that clients cause in normal work count only if there is no other one.
     #[serde(default, skip_serializing_if = "Option::is_none")]

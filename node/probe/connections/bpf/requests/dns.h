@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 OR GPL-2.0-only */
 /* DNS over UDP. The code is the RCODE. */
 
-#define DNS_PORT 53
-
 /* User space removes the queries that get no response. */
 struct {
 	NUMBER(type, HASH);
@@ -13,11 +11,12 @@ struct {
 } queries SECTION(".maps");
 
 /* Pairs the queries and responses of DNS by their ids (RFC 768, RFC 1035 section 4.1.1). */
-INLINE void observe_udp(struct __sk_buff *skb, struct bpf_sock *sk, u32 offset, u32 is_egress, int is_v4)
+INLINE void observe_udp(struct __sk_buff *skb, u32 offset, u32 is_egress, int is_v4)
 {
+	struct bpf_sock *sk = full_socket(skb);
 	u8 head[12];
 
-	if (bpf_skb_load_bytes(skb, offset, head, sizeof(head)))
+	if (!sk || bpf_skb_load_bytes(skb, offset, head, sizeof(head)))
 		return;
 	u32 ports = big32_at(head), is_query = !(head[10] & 0x80);
 

@@ -52,6 +52,7 @@ struct event {
 	u64 waited_ns; /* 0: no time */
 	u32 code;
 	u8 counts[OUTCOMES];
+	u8 is_sample; /* it also stands for the requests that were skipped */
 	u8 needs_row; /* its key alone is news, for example because the connection cannot be counted any more */
 };
 

@@ -81,19 +81,23 @@ INLINE void add(struct key *key, const struct event *event)
 		count(LOST_ROWS);
 		return;
 	}
+	u32 weight = event->is_sample ? SAMPLE_WEIGHT : 1;
+
+	if (event->is_sample)
+		row->counts[SAMPLED]++; /* not atomic, because only a change matters */
 #pragma clang loop unroll(full)
-	for (int outcome = 0; outcome < OUTCOMES; outcome++)
+	for (int outcome = 0; outcome < SAMPLED; outcome++)
 		if (event->counts[outcome])
-			__sync_fetch_and_add(&row->counts[outcome], event->counts[outcome]);
+			__sync_fetch_and_add(&row->counts[outcome], event->counts[outcome] * weight);
 	if (!event->waited_ns)
 		return;
 	u64 bucket = bucket_of(event->waited_ns);
 
 	asm volatile("" : "+r"(bucket));
 	if (bucket < BUCKETS)
-		__sync_fetch_and_add(&row->buckets[bucket], 1);
+		__sync_fetch_and_add(&row->buckets[bucket], weight);
 	else
-		__sync_fetch_and_add(&row->buckets[BUCKETS - 1], 1);
+		__sync_fetch_and_add(&row->buckets[BUCKETS - 1], weight);
 }
 
 INLINE void add_to_tcp(tcp_end *tcp, u8 protocol, const struct event *event)

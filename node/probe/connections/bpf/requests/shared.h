@@ -48,7 +48,8 @@ enum outcome {
 	OUT_OF_TURN = 2, /* a small packet after a small packet of the same side */
 	FAILED_HANDSHAKE = 3,
 	LOST_PLACE = 4,
-	OUTCOMES = 5,
+	SAMPLED = 5, /* the other numbers of the row are estimates */
+	OUTCOMES = 6,
 };
 
 enum counter {

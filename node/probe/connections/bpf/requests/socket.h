@@ -1,17 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 OR GPL-2.0-only */
 /*
- * Whose socket a packet belongs to. This is the only file that reads the structs of the kernel, which needs BTF.
+ * Whose socket a packet belongs to. This needs the structs of the kernel, and so BTF.
  *
  * The BASIC programs use only the stable interface of linux/bpf.h, which does not name the network namespace. So their keys have the
  * namespace 0, and a cgroup for servers too. User space looks up the namespace of this cgroup.
  */
-
-INLINE struct bpf_sock *full_socket(struct __sk_buff *skb)
-{
-	struct bpf_sock *sk = skb->sk;
-
-	return sk ? bpf_sk_fullsock(sk) : 0;
-}
 
 #ifndef BASIC
 
@@ -68,11 +61,7 @@ INLINE void read_key(tcp_end *tcp, struct key *key)
 /* Fills in the namespace and the cgroup, for the side in the key. */
 INLINE void read_udp_owner(struct bpf_sock *sk, struct key *key)
 {
-	/* The verifier has no type for a socket of UDP. A copy of its address is only a number. */
-	struct sock *socket = (struct sock *)READ(sk);
-	struct net *net = READ(socket->__sk_common.skc_net.net);
-
-	key->netns = READ(net->ns.inum);
+	key->netns = netns_of(sk);
 	key->cgroup = key->side == CLIENT ? bpf_sk_cgroup_id(sk) : 0;
 }
 

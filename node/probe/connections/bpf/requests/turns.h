@@ -16,6 +16,9 @@ struct connection {
 	u32 next_seq[2]; /* for each side, after its newest data */
 	u32 request_ack; /* the response begins here */
 	u32 owner;       /* its number in `waiting` */
+	struct allowance allowance;
+	u8 sampling;        /* of the current request */
+	u8 has_client_sent; /* since the last data of the server */
 	u8 has_sent[2];
 	u8 has_http_response;
 	u8 early_packets; /* of the client, counted down after a handshake of TLS */
@@ -158,6 +161,29 @@ INLINE int continues_response(const struct connection *connection, const struct 
 {
 	return packet->length >= SMALL_BYTES && !(packet->flags & (FIN | RST)) && connection->turn == NONE &&
 	       connection->protocol != OTHER && connection->protocol != HTTP2 && packet->seq == connection->next_seq[SERVER];
+}
+
+/*
+ * Whether a packet belongs to a request that is left out of the sample, or to its response. A client's first data after that of the
+ * server begins the next request.
+ */
+INLINE int skips(struct connection *connection, const struct packet *packet, u32 side)
+{
+	if (packet->length) {
+		int is_idle = connection->turn == NONE && connection->protocol != HTTP2;
+
+		if (side == CLIENT && !connection->has_client_sent && is_idle)
+			connection->sampling = sampling_of_next(&connection->allowance);
+		connection->has_client_sent = side == CLIENT;
+	}
+	if (connection->sampling != SKIPPED)
+		return 0;
+	if (packet->length && side == CLIENT)
+		connection->next_seq[CLIENT] = packet->seq + packet->length;
+	else if (packet->length)
+		connection->next_seq[SERVER] = packet->seq + packet->length;
+	connection->small_from = 0;
+	return 1;
 }
 
 /* Takes a packet with data. */

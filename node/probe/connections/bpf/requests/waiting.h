@@ -11,22 +11,6 @@ struct {
 	TYPE(value, struct open_request[PAGE_SLOTS]);
 } waiting SECTION(".maps");
 
-/* When the programs were last attached, by the monotonic clock. Older requests may have missed their response. */
-struct {
-	NUMBER(type, ARRAY);
-	NUMBER(max_entries, 1);
-	TYPE(key, u32);
-	TYPE(value, u64);
-} attached_at SECTION(".maps");
-
-INLINE u64 attached_ns(void)
-{
-	u32 zero = 0;
-	u64 *time = bpf_map_lookup_elem(&attached_at, &zero);
-
-	return time ? *time : 0;
-}
-
 struct {
 	NUMBER(type, ARRAY);
 	NUMBER(max_entries, 1);
@@ -62,7 +46,7 @@ INLINE void start_waiting(tcp_end *tcp, u32 owner, u8 protocol, u64 now)
 	struct open_request *slot = slot_of(owner);
 	struct key key = { .protocol = protocol };
 
-	if (!slot || (slot->owner && slot->owner != owner && slot->asked_ns >= attached_ns()))
+	if (!slot || (slot->owner && slot->owner != owner))
 		return;
 	read_key(tcp, &key);
 	slot->asked_ns = now;

@@ -9,8 +9,7 @@ use std::time::Duration;
 
 use aya::Ebpf;
 use aya::maps::{Array, HashMap as BpfMap, MapData, PerCpuArray};
-use aya::programs::cgroup_skb::CgroupSkbLink;
-use aya::programs::{CgroupAttachMode, CgroupSkb, CgroupSkbAttachType, CgroupSock};
+use aya::programs::{CgroupAttachMode, CgroupSkbAttachType, CgroupSock};
 use aya::sys::{Stats, enable_stats};
 use rustix::time::{ClockId, clock_gettime};
 use topology::Netns;
@@ -19,9 +18,8 @@ use topology::model::metrics::{ErrorCode, Histogram, RequestCounts, RequestDetai
 
 use super::account::Account;
 use super::decode::address;
-use super::load_error::chain;
 use super::loader::{Failure, load, load_without_btf, take};
-use super::{LoadError, ReadError, shared};
+use super::{LoadError, packet_programs, shared};
 
 /// The compiled programs. Empty if they could not be compiled.
 const OBJECT: &[u8] = aya::include_bytes_aligned!(concat!(env!("OUT_DIR"), "/requests.bpf.o"));
@@ -33,13 +31,11 @@ const BASIC_OBJECT: &[u8] = aya::include_bytes_aligned!(concat!(env!("OUT_DIR"),
 const WAITING_AFTER: Duration = Duration::from_secs(1);
 
 /// Each with its counter of runs.
-const PROGRAMS: [(&str, CgroupSkbAttachType, usize); 2] = [
-    ("ingress", CgroupSkbAttachType::Ingress, shared::INGRESS_RUNS),
-    ("egress", CgroupSkbAttachType::Egress, shared::EGRESS_RUNS),
-];
+const PROGRAMS: [(CgroupSkbAttachType, usize); 2] =
+    [(CgroupSkbAttachType::Ingress, shared::INGRESS_RUNS), (CgroupSkbAttachType::Egress, shared::EGRESS_RUNS)];
 
 /// The assumed time of a run, if the kernel does not measure it.
-const RUN_TIME: Duration = Duration::from_nanos(400);
+const RUN_TIME: Duration = Duration::from_nanos(150);
 
 /// The whole cost of a run, as a multiple of the time that the kernel measures. That time omits the call of the program, in
 /// `__cgroup_bpf_run_filter_skb`. The factor is from a profile of `scripts/probe-cost.sh requests`.
@@ -75,20 +71,20 @@ pub struct RequestRow {
     pub out_of_turn: u32,
     /// Whether a connection has begun with a TLS handshake that has succeeded. Such a row has no counts.
     pub shows_tls: bool,
+    /// Whether the counts are estimated from a sample of the requests, because their connections and a CPU were busy.
+    pub is_sampled: bool,
 }
 
 impl RequestRow {
     /// A row without packets out of turn.
     #[must_use]
     pub fn new(key: RequestKey, counts: RequestCounts) -> Self {
-        Self { key, counts, out_of_turn: 0, shows_tls: false }
+        Self { key, counts, out_of_turn: 0, shows_tls: false, is_sampled: false }
     }
 }
 
 /// The loaded programs. They are detached when this value is dropped or the process is killed.
 pub struct RequestCounter {
-    cgroup: File,
-    links: Vec<CgroupSkbLink>,
     rows: BpfMap<MapData, shared::key, shared::row>,
     visitors: BpfMap<MapData, [u8; 16], u32>,
     /// The rows at the last read.
@@ -97,11 +93,13 @@ pub struct RequestCounter {
     waiting: Array<MapData, [shared::open_request; shared::PAGE_SLOTS]>,
     /// Why the programs with all protocols could not be loaded.
     basic_because: Option<LoadError>,
-    attached_at: Array<MapData, u64>,
+    /// Tells the programs how often the rows were read.
+    rounds: Array<MapData, u32>,
+    round: u32,
     counters: PerCpuArray<MapData, u64>,
     /// For each program, with its runs so far.
     accounts: Vec<(Account, u64)>,
-    programs: Ebpf,
+    _programs: Ebpf,
 }
 
 impl std::fmt::Debug for RequestCounter {
@@ -141,63 +139,31 @@ impl RequestCounter {
         release.load()?;
         release.attach(&cgroup, CgroupAttachMode::Single)?;
         let mut accounts = Vec::new();
-        for (name, ..) in PROGRAMS {
-            let program = program(&mut programs, name)?;
-            program.load()?;
+        for (kind, _) in PROGRAMS {
+            let program = packet_programs::attach(&mut programs, &cgroup, kind)?;
             accounts.push((Account::of(program.fd()?.as_fd(), || enable_stats(Stats::RunTime).ok()), 0));
         }
-        let mut counter = Self {
-            cgroup,
-            links: Vec::new(),
+        Ok(Self {
             rows: take(&mut programs, "rows")?,
             visitors: take(&mut programs, "visitors")?,
             read: HashMap::new(),
             queries: take(&mut programs, "queries")?,
             waiting: take(&mut programs, "waiting")?,
             basic_because: None,
-            attached_at: take(&mut programs, "attached_at")?,
+            rounds: take(&mut programs, "rounds")?,
+            round: 0,
             counters: take(&mut programs, "counters")?,
             accounts,
-            programs,
-        };
-        counter.attach()?;
-        Ok(counter)
-    }
-
-    /// Whether the programs count.
-    #[must_use]
-    pub fn is_attached(&self) -> bool {
-        !self.links.is_empty()
-    }
-
-    /// Stops or continues to count. Requests that are open during a pause are not counted.
-    ///
-    /// # Errors
-    /// [`ReadError`] if the kernel refuses.
-    pub fn set_attached(&mut self, is_wanted: bool) -> Result<(), ReadError> {
-        if !is_wanted {
-            self.links.clear();
-        } else if !self.is_attached() {
-            self.attach().map_err(|failure| ReadError(chain(&*failure)))?;
-        }
-        Ok(())
-    }
-
-    fn attach(&mut self) -> Result<(), Failure> {
-        self.attached_at.set(0, u64::try_from(monotonic().as_nanos())?, 0)?;
-        self.take_unanswered(Duration::ZERO);
-        let attach = |(name, kind, _)| {
-            let program = program(&mut self.programs, name)?;
-            // A link always allows the programs of others, such as systemd. The kernel accepts no other mode for it.
-            let link = program.attach(&self.cgroup, kind, CgroupAttachMode::Single)?;
-            Ok(program.take_link(link)?)
-        };
-        self.links = PROGRAMS.into_iter().map(attach).collect::<Result<_, Failure>>()?;
-        Ok(())
+            _programs: programs,
+        })
     }
 
     /// What the rows have gained since the last call. The programs go on counting, so only a row that has gained nothing is removed.
+    /// Each call renews the budget of the programs, which is meant for two seconds.
     pub fn take_rows(&mut self) -> Vec<RequestRow> {
+        self.round = self.round.wrapping_add(1);
+        // If this fails, the programs only take samples earlier.
+        let _ = self.rounds.set(0, self.round, 0);
         Vec::from_iter(self.visitors.keys().map_while(Result::ok))
             .iter()
             .for_each(|key| drop(self.visitors.remove(key)));
@@ -237,11 +203,10 @@ impl RequestCounter {
     /// The requests that have waited for their response for at least a second.
     #[must_use]
     pub fn waiting(&self) -> Vec<RequestRow> {
-        let attached_ns = self.attached_at.get(&0, 0).unwrap_or_default();
         let now = monotonic();
         let mut all = HashMap::<shared::key, RequestDetails>::new();
         for page in self.waiting.iter().flatten() {
-            for request in page.iter().filter(|request| request.owner != 0 && request.asked_ns >= attached_ns) {
+            for request in page.iter().filter(|request| request.owner != 0) {
                 let waited = now.saturating_sub(Duration::from_nanos(request.asked_ns));
                 if waited >= WAITING_AFTER {
                     let details = all.entry(request.key).or_default();
@@ -268,10 +233,6 @@ impl RequestCounter {
         let counters = PROGRAMS.into_iter().map(|(.., counter)| counter);
         (counters.zip(&mut self.accounts).map(cpu_time).sum(), sum(shared::LOST_ROWS))
     }
-}
-
-fn program<'a>(programs: &'a mut Ebpf, name: &str) -> Result<&'a mut CgroupSkb, Failure> {
-    Ok(programs.program_mut(name).ok_or("the object has no such program")?.try_into()?)
 }
 
 fn monotonic() -> Duration {
@@ -319,5 +280,6 @@ fn decode(key: &shared::key, row: &shared::row) -> Option<RequestRow> {
     counts.details.lost_places = row.counts[shared::LOST_PLACE];
     let shows_tls = matches!(key.protocol, RequestProtocol::Tls | RequestProtocol::Multiplexed)
         && number as usize == shared::DIRECT_TLS;
-    Some(RequestRow { key, counts, out_of_turn: row.counts[shared::OUT_OF_TURN], shows_tls })
+    let is_sampled = row.counts[shared::SAMPLED] > 0;
+    Some(RequestRow { key, counts, out_of_turn: row.counts[shared::OUT_OF_TURN], shows_tls, is_sampled })
 }

@@ -48,7 +48,7 @@ static struct open_request open_requests[WAITING_PAGES * PAGE_SLOTS];
 void *bpf_map_lookup_elem(void *map, const void *key)
 {
 	static struct row zero_row;
-	static u64 zero, ignored;
+	static u64 ignored;
 	static u32 slot;
 
 	if (map == &last_slot)
@@ -58,7 +58,7 @@ void *bpf_map_lookup_elem(void *map, const void *key)
 	for (size_t i = 0; map == &rows && i < replay.rows; i++)
 		if (!memcmp(&keys[i], key, sizeof(*keys)))
 			return &sums[i];
-	return map == &empty_row ? (void *)&zero_row : map == &attached_at ? &zero : map == &counters ? &ignored : NULL;
+	return map == &empty_row ? (void *)&zero_row : map == &counters ? &ignored : NULL;
 }
 
 long bpf_map_update_elem(void *map, const void *key, const void *value, UNUSED u64 flags)
@@ -71,6 +71,12 @@ long bpf_map_update_elem(void *map, const void *key, const void *value, UNUSED u
 }
 
 long bpf_map_delete_elem(UNUSED void *map, UNUSED const void *key)
+{
+	return 0;
+}
+
+/* Without a map `cpu_allowance`, the programs take no samples. */
+u32 bpf_get_prandom_u32(void)
 {
 	return 0;
 }
@@ -147,10 +153,19 @@ static void take_packet(const u8 *packet, u32 bytes)
 
 	if (!sender || !receiver)
 		return;
+	/* The kernel aligns the headers too. */
+	u32 headers[(60 + TCP_BYTES + 3) / 4];
+	u32 header_bytes = bytes < sizeof(headers) ? bytes : sizeof(headers);
+	struct __sk_buff sent = { .len = bytes, .data = (unsigned long)headers, .sk = &sender->socket };
+
+	memcpy(headers, packet, header_bytes);
+	sent.data_end = sent.data + header_bytes;
+	struct __sk_buff received = sent;
+
+	received.sk = &receiver->socket;
 	replay.packet = packet;
 	replay.packet_bytes = bytes;
-	if (egress(&(struct __sk_buff){ .len = bytes, .sk = &sender->socket }) != ALLOW ||
-	    ingress(&(struct __sk_buff){ .len = bytes, .sk = &receiver->socket }) != ALLOW)
+	if (egress(&sent) != ALLOW || ingress(&received) != ALLOW)
 		abort();
 }
 

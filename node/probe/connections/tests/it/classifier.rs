@@ -96,7 +96,7 @@ fn describe(numbers: &[u32]) -> String {
     let [_, number, ref counts @ ..] = *numbers else { return format!("{protocol:?} waiting") };
     let code = ErrorCode { protocol, number };
     let error = if number == ErrorCode::SUCCESS { String::new() } else { format!(" {code} ({})", code.class()) };
-    let names = ["responses", "unanswered", "out of turn", "failed handshakes", "lost places", "timed"];
+    let names = ["responses", "unanswered", "out of turn", "failed handshakes", "lost places", "sampled", "timed"];
     let counts =
         counts.iter().zip(names).filter(|(count, _)| **count > 0).map(|(count, name)| format!("{count} {name}"));
     format!("{protocol:?}{error}: {}", Vec::from_iter(counts).join(", "))

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use connections::ebpf::{LoadError, RequestCounter};
 use probe_base::cgroup::CgroupMounts;
+use rustix::thread::{CpuSet, sched_getcpu, sched_setaffinity};
 use testwait::WAIT_MAX;
 use topology::Netns;
 use topology::model::fact::Direction;
@@ -203,7 +204,7 @@ fn a_request_that_its_client_gives_up_has_the_time_of_its_wait() {
 
 #[test]
 #[ignore = "needs root: run `make unit-as-root`"]
-fn a_full_map_and_a_pause_lose_no_packet() {
+fn a_full_map_loses_no_packet_and_gets_room_again() {
     let (mut counter, netns) = start();
     let listener = TcpListener::bind("0.0.0.0:80").expect("a port");
     for number in 1..=4200 {
@@ -213,12 +214,47 @@ fn a_full_map_and_a_pause_lose_no_packet() {
     // The second read removes the idle rows.
     (0..2).for_each(|_| drop(counter.take_rows()));
     let ends = connect(&listener, (Ipv4Addr::LOCALHOST, 80).into());
-    for (is_attached, messages) in [(true, &[GET][..]), (false, &[OK, GET]), (true, &[OK, GET, OK])] {
-        counter.set_attached(is_attached).expect("a cgroup");
-        talk(&ends, messages);
-    }
+    talk(&ends, &[GET, OK]);
     let counts = counter.take_rows().into_iter().filter(|row| row.key.netns == netns).map(|row| row.counts.responses);
     assert_eq!(BTreeSet::from_iter(counts), [1].into());
+}
+
+#[test]
+#[ignore = "needs root: run `make unit-as-root`"]
+fn a_busy_connection_is_sampled_and_a_quiet_one_is_counted_exactly() {
+    const REQUESTS: u32 = 60_000;
+    let (mut counter, netns) = start();
+    // The budget is that of a CPU.
+    let mut one_cpu = CpuSet::new();
+    one_cpu.set(sched_getcpu());
+    sched_setaffinity(None, &one_cpu).expect("this thread runs there");
+    let [busy, quiet] = [80, 81].map(|port| {
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+        connect(&TcpListener::bind(address).expect("a port"), address)
+    });
+    let error = &b"<HTTP/1.1 500 No\r\n\r\n"[..];
+    // The errors have the period of the sample, and each request has two packets.
+    for number in 0..REQUESTS {
+        talk(&busy, &[b">POST / HTTP/1.1\r\n\r\n", b">BODY", if number % 8 == 0 { error } else { OK }]);
+    }
+    (0..10).for_each(|_| talk(&quiet, &[GET, OK, GET, error]));
+    let mut take = || {
+        let mut sums = BTreeMap::<_, (RequestCounts, bool)>::new();
+        for row in counter.take_rows().into_iter().filter(|row| row.key.netns == netns) {
+            let (sum, is_sampled) = sums.entry((row.key.port, row.key.direction)).or_default();
+            sum.add(&row.counts);
+            *is_sampled |= row.is_sampled;
+        }
+        Vec::from_iter(sums.into_values().map(|(sum, is_sampled)| (sum.responses, sum.server_errors, is_sampled)))
+    };
+    let sums = take();
+    // Each range is wider than six standard deviations to both sides.
+    for &(responses, errors, is_sampled) in &sums[..2] {
+        assert!(responses.abs_diff(REQUESTS) < 4000 && errors.abs_diff(REQUESTS / 8) < 1400 && is_sampled, "{sums:?}");
+    }
+    assert_eq!(sums[2..], [(20, 10, false); 2]);
+    (0..10).for_each(|_| talk(&busy, &[GET, OK, GET, error]));
+    assert_eq!(take(), [(20, 10, false); 2], "each round begins with a new budget");
 }
 
 #[test]
