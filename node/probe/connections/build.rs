@@ -12,8 +12,9 @@ use std::process::Command;
 const SOURCES: &str = "bpf";
 
 /// The name of each object, its source, and the macros that are defined for it.
-const OBJECTS: [(&str, &str, &[&str]); 3] = [
+const OBJECTS: [(&str, &str, &[&str]); 4] = [
     ("tracer", "tracer.bpf.c", &[]),
+    ("names", "names.bpf.c", &[]),
     ("requests", "requests.bpf.c", &[]),
     ("basic-requests", "requests.bpf.c", &["-DBASIC"]),
 ];

@@ -1,16 +1,16 @@
 //! The names probe: DNS names of the remote addresses that this host's connections use.
 //!
 //! ```text
-//! DNS answers on the network ─snoop─▶ cache of names ─┐
+//! DNS answers ────────────────snoop─▶ cache of names ─┐
 //!                                                     ├─▶ names of wanted addresses
 //! addresses without a name ─────────▶ reverse lookups ┘
 //! ```
 //!
 //! The most useful name of an address is the name that a program asked for. This name is often an alias, and the
 //! address belongs to a machine with another name. Only the DNS answer shows both the alias and the address. So the
-//! probe reads DNS answers from the host's network. It sees the answers to the host itself. It also sees the
-//! answers to containers, when they cross a bridge of the host. It does not see answers over TLS and HTTPS, nor
-//! the answers of a resolver inside a container. An answer arrives before the connection is made, so all recent answers
+//! probe reads DNS answers. With eBPF, it gets them at the sockets of all namespaces. Without eBPF, it reads them from the host's
+//! network: the answers to the host itself, and those to containers when they cross an interface of the host. It does not see
+//! answers over TLS and HTTPS. An answer arrives before the connection is made, so all recent answers
 //! are remembered.
 //!
 //! An answer counts only if its question was seen shortly before, in the opposite direction. Names can still be false,
@@ -18,7 +18,7 @@
 //! that asked for it: see `askers`. Names are only used for display. For addresses outside the cluster they decide which
 //! known service is shown. No edge between hosts, containers and processes depends on them.
 //!
-//! There is one exception. A namespace whose own questions are never seen gets the names from the host's loopback interface,
+//! There is one exception without eBPF. A namespace whose own questions are never seen gets the names from the host's loopback interface,
 //! because Docker relays its questions there. These names can come from the questions of other containers.
 //!
 //! If a namespace connects to an address for which it received no name, the probe does a reverse lookup of this
@@ -34,7 +34,6 @@ mod dns_message;
 mod failed_lookups;
 mod lookup_signals;
 mod open_questions;
-mod packet_budget;
 mod packet_socket;
 mod published;
 mod received;
@@ -42,6 +41,7 @@ mod recent_map;
 mod reverse_lookup;
 mod search_list;
 mod snoop;
+mod socket_tap;
 mod worker;
 mod worker_state;
 
@@ -51,12 +51,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use connections::netns;
 use probe_base::schedule::{ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
 use probe_base::signals::SignalQueue;
 use probe_base::{ProbeUpdate, SourceId, UpdateSender, schedule};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
+use topology::Netns;
 use topology::model::fact::{Fact, REMOTE_NAMES_MAX, SourceMode, SourceState, SourceStatus};
 
 use askers::AskerNamespaces;
@@ -103,6 +105,8 @@ pub struct Config {
     pub proc_root: PathBuf,
     /// A process in the network namespace whose DNS answers are read. By default the host's first process.
     pub netns_pid: u32,
+    /// Whether eBPF may be used. Without it, applications pay for each packet that they send.
+    pub ebpf: bool,
     /// The DNS servers for reverse lookups.
     pub resolver: DnsResolver,
     /// Stores the names from DNS answers. Other probes can read a clone of it.
@@ -120,11 +124,17 @@ impl Config {
         Self {
             proc_root,
             netns_pid: 1,
+            ebpf: true,
             resolver: DnsResolver::System,
             received: ReceivedNames::default(),
             signals: SignalQueue::default(),
             own_names: Vec::new(),
         }
+    }
+
+    /// The namespace of `netns_pid`, or our own if that is not readable.
+    fn host_netns(&self) -> Option<Netns> {
+        netns::of(&self.proc_root, self.netns_pid).ok().or_else(netns::own_netns)
     }
 }
 
@@ -229,7 +239,7 @@ impl NamesProbe {
         let learned = self.shared.names_revision();
         let is_same = *wanted == self.wanted;
         let is_check_due = self.quiet_rounds >= QUIET_ROUNDS_MAX;
-        if !is_same || is_check_due {
+        if (!is_same || is_check_due) && !self.shared.is_at_sockets() {
             let (namespaces, cpu_time) = read_askers(wanted);
             self.namespaces = namespaces;
             self.shared.spend(cpu_time);
@@ -274,12 +284,12 @@ impl NamesProbe {
         }
         let snooping = self.shared.snooping(now);
         let resolver = self.shared.with(|known| known.reverse.trouble());
-        let (mode, state) = match (snooping.works, resolver.is_none()) {
-            (true, true) if snooping.problem.is_none() => ("answers and reverse look-ups", SourceState::Ok),
-            (true, true) => ("answers and reverse look-ups", SourceState::Degraded),
-            (true, false) => ("answers", SourceState::Degraded),
-            (false, true) => ("reverse look-ups", SourceState::Degraded),
-            (false, false) => ("", SourceState::Off),
+        let answers = snooping.works.then(|| if self.shared.is_at_sockets() { "eBPF" } else { "answers" });
+        let ways = Vec::from_iter(answers.into_iter().chain(resolver.is_none().then_some("reverse look-ups")));
+        let state = match ways.len() {
+            0 => SourceState::Off,
+            2 if snooping.problem.is_none() => SourceState::Ok,
+            _ => SourceState::Degraded,
         };
         let too_many = (wanted.namespaces.len() > ADDRESSES_MAX)
             .then(|| format!("too many remote addresses: only {ADDRESSES_MAX} get names"));
@@ -293,7 +303,7 @@ impl NamesProbe {
         });
         let reasons: Vec<String> =
             [snooping.problem, resolver].into_iter().chain(others).chain([asker_cut]).flatten().collect();
-        SourceStatus { state, mode: mode.into(), reason: reasons.join("; ") }
+        SourceStatus { state, mode: ways.join(" and ").as_str().into(), reason: reasons.join("; ") }
     }
 }
 

@@ -1,22 +1,34 @@
 //! A packet socket with a filter in classic BPF (packet(7), socket(7)). It sees all interfaces of its network namespace.
 //!
 //! Packets that the filter drops also have a cost. The kernel runs the filter for each packet, and also copies the header of
-//! each packet that leaves the host.
+//! each packet that leaves the host. So each filter passes a sample of the other packets, which shows their number for the
+//! [budget](probe_base::event_budget). Programs at the tracepoints of network devices are no way out: they cost more than half as much.
 
 pub(crate) mod steps;
 
 use std::io;
 use std::mem::size_of;
 use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd, RawFd};
+use std::time::Duration;
 
 use nix::libc;
+use probe_base::event_budget::KernelEvents;
 use rustix::io::Errno;
 use rustix::net::sockopt;
-use tokio::io::Interest;
-use tokio::io::unix::AsyncFd;
+
+use steps::{ancillary, any_bit, take};
 
 /// Size of the receive buffer, in bytes. With 500 DNS queries per second, it holds the queries and responses of half a second.
 const BUFFER_BYTES: usize = 1024 * 1024;
+
+/// A packet counts at each interface that it passes.
+pub(crate) const PACKETS: KernelEvents = KernelEvents { name: "packets", cost: Duration::from_nanos(300) };
+
+/// One in this many other packets passes, at random. Must be a power of two.
+pub(crate) const PACKETS_PER_SAMPLE: u32 = 4096;
+
+/// Length of such a sample: only the version of IP leaves the kernel.
+pub(crate) const SAMPLE_BYTES: usize = 1;
 
 /// Where a packet was seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +44,8 @@ pub(crate) struct PacketSighting {
 pub(crate) struct PacketSocket(OwnedFd);
 
 impl PacketSocket {
-    /// Opens a socket in the network namespace of this thread. It gets the packets that the filter accepts.
+    /// Opens a socket in the network namespace of this thread. It gets the packets that the filter accepts. The filter rejects a
+    /// packet by a jump to the step after its last one.
     pub(crate) fn open(filter: &[libc::sock_filter]) -> io::Result<Self> {
         let kind = libc::SOCK_DGRAM | libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
         // SAFETY: all arguments are numbers. With protocol 0 the socket gets no packets before its filter is set.
@@ -42,7 +55,9 @@ impl PacketSocket {
         }
         // SAFETY: the kernel has just created this descriptor, and nothing else owns it.
         let packets = Self(unsafe { OwnedFd::from_raw_fd(fd) });
-        packets.set_filter(filter)?;
+        let sample =
+            [ancillary(libc::SKF_AD_RANDOM), any_bit(PACKETS_PER_SAMPLE - 1, 1, 0), take(SAMPLE_BYTES as u32), take(0)];
+        packets.set_filter(&[filter, &sample].concat())?;
         // A buffer above the system's limit needs CAP_NET_ADMIN. Without this capability, a smaller buffer is enough.
         if sockopt::set_socket_recv_buffer_size_force(&packets, BUFFER_BYTES).is_err() {
             let _ = sockopt::set_socket_recv_buffer_size(&packets, BUFFER_BYTES);
@@ -75,12 +90,6 @@ impl PacketSocket {
         // SAFETY: `address` lives through the call, and `length` is its size.
         let result = unsafe { libc::bind(self.as_raw_fd(), (&raw const address).cast(), length) };
         if result < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
-    }
-
-    /// Registers the socket with the current runtime, which then waits for packets.
-    pub(crate) fn watched(self) -> io::Result<AsyncFd<Self>> {
-        // SAFETY: the socket owns its descriptor as long as it lives, and never replaces it.
-        unsafe { AsyncFd::register_with_interest(self, Interest::READABLE) }.map_err(io::Error::from)
     }
 
     /// Reads the next packet into `buffer`, from its IP header on. `None` if no packet is waiting.

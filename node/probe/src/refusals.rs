@@ -1,21 +1,24 @@
 //! Sees which clients this host refuses on some ports. A refused connection has no socket, so no other source knows of it.
 //!
 //! A packet socket reads the resets and ICMP errors that leave the host. It is open only while a port in use is closed, so it costs nothing at rest.
+//! On a busy host, it is open only for a part of that time.
 
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
+use std::time::Instant;
 
 use connections::netns::run_in_host_netns;
 use nix::libc;
+use probe_base::event_budget::EventBudget;
 use topology::model::signal::Signal;
 
-use crate::packet_socket::PacketSocket;
 use crate::packet_socket::steps::{
     LOOPBACK, PACKET_OUTGOING, TCP, ancillary, byte, byte_after, equal, fixed_header_length, half_after, header_length,
     skip, take, word_after,
 };
+use crate::packet_socket::{PACKETS, PACKETS_PER_SAMPLE, PacketSocket, SAMPLE_BYTES};
 
 /// The longest header of IPv4, that of ICMP, and the quoted packet up to its ports.
 const CAPTURE_BYTES: usize = 60 + ICMP_HEADER_BYTES + 60 + 4;
@@ -32,28 +35,38 @@ const SIGNALS_MAX: usize = 256;
 pub struct Refusals {
     proc_root: PathBuf,
     socket: Option<PacketSocket>,
+    budget: EventBudget,
 }
 
 impl Refusals {
     /// For the host whose `/proc` is at `proc_root`.
     #[must_use]
     pub fn new(proc_root: PathBuf) -> Self {
-        Self { proc_root, socket: None }
+        Self { proc_root, socket: None, budget: EventBudget::new(PACKETS, Instant::now()) }
     }
 
-    /// The refusals on these ports since the last call, if that call has named any port. Never waits.
-    ///
-    /// # Errors
-    /// If the socket cannot be opened or read. It needs `CAP_NET_RAW`.
-    pub fn take(&mut self, ports: &BTreeSet<u16>) -> io::Result<Vec<Signal>> {
-        let Some(socket) = self.socket.take().filter(|_| !ports.is_empty()) else {
-            self.socket = (!ports.is_empty()).then(|| self.open()).transpose()?;
+    /// The refusals on these ports since the last call, if that call has named any port, and why some or all may be missing.
+    /// Never waits.
+    pub fn take(&mut self, ports: &BTreeSet<u16>, now: Instant) -> (Vec<Signal>, Option<String>) {
+        match self.read(ports, now) {
+            Ok(signals) => (signals, self.budget.problem(now, "the clients of a closed port")),
+            Err(error) => {
+                (Vec::new(), Some(format!("cannot see the clients of a closed port, which needs CAP_NET_RAW: {error}")))
+            }
+        }
+    }
+
+    fn read(&mut self, ports: &BTreeSet<u16>, now: Instant) -> io::Result<Vec<Signal>> {
+        let is_wanted = !ports.is_empty() && self.budget.pause(now).is_none();
+        let Some(socket) = self.socket.take().filter(|_| is_wanted) else {
+            self.socket = is_wanted.then(|| self.open()).transpose()?;
             return Ok(Vec::new());
         };
         let mut refused = BTreeSet::new();
         let mut buffer = [0; CAPTURE_BYTES];
         for _ in 0..PACKETS_MAX {
             let Some((_, packet)) = socket.next(&mut buffer)? else { break };
+            self.budget.spend(now, if packet.len() == SAMPLE_BYTES { PACKETS_PER_SAMPLE.into() } else { 1 });
             refused.extend(client_and_server(packet).filter(|(_, server)| ports.contains(&server.port())));
         }
         self.socket = Some(socket);
@@ -93,11 +106,11 @@ fn parts(packet: &[u8]) -> Option<(u32, [IpAddr; 2], &[u8])> {
 /// Accepts the responses to a SYN for a closed port: they have the flags RST and ACK, and the sequence number 0 (RFC 9293, 3.10.7.1).
 /// kube-proxy responds with "port unreachable" instead (RFC 792, RFC 4443).
 #[rustfmt::skip] // one instruction per line
-fn filter() -> [libc::sock_filter; 24] {
+fn filter() -> [libc::sock_filter; 23] {
     const RST_AND_ACK: u32 = 0x14;
     const ICMP: [u32; 2] = [1, 58];
     const PORT_UNREACHABLE: [u32; 2] = [0x0303, 0x0104];
-    // A comment names the target step if it is not the next step.
+    // A comment names the target step if it is not the next step. Step 23 rejects a packet.
     [
         ancillary(libc::SKF_AD_PKTTYPE),        //  0
         equal(PACKET_OUTGOING, 0, 21),          //  1: else 23
@@ -122,7 +135,6 @@ fn filter() -> [libc::sock_filter; 24] {
         equal(PORT_UNREACHABLE[0], 1, 0),       // 20: then 22
         equal(PORT_UNREACHABLE[1], 0, 1),       // 21: else 23
         take(CAPTURE_BYTES as u32),             // 22
-        take(0),                                // 23
     ]
 }
 
@@ -140,5 +152,35 @@ mod tests {
         assert_eq!(text(&v6).unwrap(), "fd00::7 [::1]:80");
         assert_eq!(text(&v4[..25]), None);
         assert_eq!(text(&icmp).unwrap(), "10.0.0.1 192.0.2.7:80");
+    }
+
+    mod needs_root {
+        use std::net::UdpSocket;
+        use std::time::Duration;
+
+        use testnetns::enter_new_netns;
+
+        use super::*;
+
+        #[test]
+        #[ignore = "needs root: run `make unit-as-root`"]
+        fn many_other_packets_close_the_socket_and_are_reported() {
+            enter_new_netns();
+            let start = Instant::now();
+            let mut refusals = Refusals::new("/proc".into());
+            // With this cost, one sample exceeds the budget of any machine.
+            let events = probe_base::event_budget::KernelEvents { cost: Duration::from_millis(100), ..PACKETS };
+            refusals.budget = EventBudget::new(events, start);
+            refusals.socket = Some(PacketSocket::open(&filter()).unwrap());
+            let socket = UdpSocket::bind("127.0.0.1:4000").unwrap();
+            for _ in 0..15 * PACKETS_PER_SAMPLE {
+                socket.send_to(b"no refusal", "127.0.0.1:4000").unwrap();
+            }
+            for second in [20, 21] {
+                let (signals, problem) = refusals.take(&[80].into(), start + Duration::from_secs(second));
+                assert!(signals.is_empty() && problem.is_some_and(|problem| problem.starts_with("too many packets")));
+            }
+            assert!(refusals.socket.is_none());
+        }
     }
 }

@@ -55,7 +55,8 @@ impl Observer {
             let now = Moment { uptime: start.elapsed(), at: read_clocks().at };
             let graph = self.facts.borrow().clone();
             let (mut signals, dropped) = self.signals.take();
-            let refused = self.refusals.take(&wanted.closed_ports).map(|refused| signals.extend(refused));
+            let (refused, refusals_problem) = self.refusals.take(&wanted.closed_ports, std::time::Instant::now());
+            signals.extend(refused);
             let logs = self.reader.as_mut().map(LogReader::take_finished).unwrap_or_default();
             let findings = detector.take(now, &logs);
             let has_new_quotes = !logs.is_empty() && *self.quotes.borrow() != detector.quotes();
@@ -69,7 +70,7 @@ impl Observer {
             let observations = Observations {
                 signals,
                 has_lost_signals: dropped > 0,
-                refusals_error: refused.err().map(|error| error.to_string()),
+                refusals_problem,
                 findings,
                 recorded_logs: recorded.unwrap_or_default(),
             };

@@ -56,7 +56,12 @@ pub(crate) fn start(
 
     let host =
         host::Config { proc_root: root.clone(), name: config.hostname.clone(), services: config.services.clone() };
-    let names = names::Config { signals: signals.clone(), own_names, ..names::Config::new(root.clone()) };
+    let names = names::Config {
+        signals: signals.clone(),
+        own_names,
+        ebpf: config.sources.ebpf,
+        ..names::Config::new(root.clone())
+    };
     let channels = connections::ConnectionProbeChannels {
         conntrack: start_conntrack(config, &updates, &connection_trigger, tasks),
         names: Arc::new(names.received.clone()),

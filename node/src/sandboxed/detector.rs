@@ -72,7 +72,8 @@ impl DetectorTask {
         let mut overloaded_at = None;
         let watchdog = Watchdog::start([SourceId::Symptoms], self.updates.clone());
         while let Some(observations) = self.observations.recv().await {
-            let Observations { mut signals, has_lost_signals, refusals_error, findings, recorded_logs } = observations;
+            let Observations { mut signals, has_lost_signals, refusals_problem, findings, recorded_logs } =
+                observations;
             let now = Moment { uptime: start.elapsed(), at: read_clocks().at };
             let cluster = self.cluster.borrow().clone();
             signals.extend(self.faults.borrow().signals());
@@ -114,7 +115,7 @@ impl DetectorTask {
                 published_facts.clone_from(&facts);
                 updates.push(ProbeUpdate::Facts(SourceId::Symptoms, facts));
             }
-            let status = status(overloaded_at.map(|at| now.uptime - at), refusals_error);
+            let status = status(overloaded_at.map(|at| now.uptime - at), refusals_problem);
             if published_status.replace(status.clone()).as_ref() != Some(&status) {
                 updates.push(ProbeUpdate::Status(SourceId::Symptoms, status));
             }
@@ -153,14 +154,12 @@ fn short_connections(host: &HostEntry) -> Option<Signal> {
     (!short.is_empty()).then_some(Signal::ShortConnections(short))
 }
 
-/// `since_overload` is the time since a signal, a symptom or a dependency was last left out. `refusals_error` says why refusals are unknown.
-fn status(since_overload: Option<Duration>, refusals_error: Option<String>) -> SourceStatus {
+/// `since_overload` is the time since a signal, a symptom or a dependency was last left out. `refusals_problem` says why refusals are unknown.
+fn status(since_overload: Option<Duration>, refusals_problem: Option<String>) -> SourceStatus {
     let overload = since_overload
         .filter(|time| *time <= LOSS_REPORTED)
         .map(|_| "too many failures at once: some problems of this host may be missing".to_owned());
-    let refusals_error = refusals_error
-        .map(|error| format!("cannot see the clients of a closed port, which needs CAP_NET_RAW: {error}"));
-    let reason = overload.or(refusals_error);
+    let reason = overload.or(refusals_problem);
     let state = if reason.is_some() { SourceState::Degraded } else { SourceState::Ok };
     SourceStatus { state, mode: "signals".into(), reason: reason.unwrap_or_default() }
 }

@@ -64,7 +64,7 @@ mod arm64 {
 mod without_btf {
     use super::*;
 
-    /// The detector compares requests with earlier ones. Under emulation, the source exceeds its budget, and counts only some of them.
+    /// The detector compares requests with earlier ones.
     const REQUESTS_FOR_A_PAST: u64 = 400;
 
     /// A CGI script that responds with the status in a file.
@@ -156,6 +156,17 @@ fn check_connections(vm: &Vm) {
         let problems = vm.json("/api/problems")?.to_string();
         ensure(problems.contains("127.0.0.1:81: connection refused"), || problems.clone())
     });
+    check_lookups(vm);
     // The source `connections` is degraded, because this machine lacks the module inet_diag.
     vm.wait_sources(&["ebpf", "process", "host"]);
+}
+
+/// The programs of the source `names` see a query that gets no response.
+fn check_lookups(vm: &Vm) {
+    wait_for("the programs for DNS", || vm.try_run("scope status | grep 'names.*eBPF'"));
+    vm.run("while sleep 1; do nslookup -type=a gone.test 127.0.0.1; done >/dev/null 2>&1 &");
+    wait_for("a failed look-up", || {
+        let problems = vm.json("/api/problems")?.to_string();
+        ensure(problems.contains("gone.test"), || problems.clone())
+    });
 }

@@ -2,6 +2,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 pub mod cgroup;
+pub mod event_budget;
 pub mod io_counters;
 pub mod kernel_file;
 pub mod own_container;

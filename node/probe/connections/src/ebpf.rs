@@ -10,12 +10,13 @@
 //!
 //! A flow is all connections of one process with the same addresses, service port and direction. Open connections
 //! are not reported, because the socket tables list them. A second BPF program lists which process holds which socket,
-//! faster than a walk through `/proc`. The [`RequestCounter`] has its own object, so a kernel can refuse
-//! it alone.
+//! faster than a walk through `/proc`. The [`RequestCounter`] and the [`DnsTap`] have their own objects, so a kernel can refuse
+//! each one alone.
 
 mod account;
 mod counter;
 mod decode;
+mod dns_tap;
 mod load_error;
 mod loader;
 mod packet_programs;
@@ -34,6 +35,7 @@ use topology::Netns;
 use topology::model::fact::Failure;
 
 pub use counter::{RequestCounter, RequestKey, RequestRow};
+pub use dns_tap::{DnsTap, TappedPayload};
 pub use load_error::LoadError;
 pub use packet_programs::{NoRootCgroup, root_cgroup};
 pub use tracer::{NewConnectionEvents, Tracer};

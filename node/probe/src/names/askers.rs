@@ -1,10 +1,9 @@
 //! Finds the network namespace that asked a DNS question.
 //!
-//! A name counts only for the network namespace that asked for it (see [`RemoteName`](topology::model::fact::RemoteName)). The
-//! client's address in a packet does not show this namespace: a container can send any address, address translation replaces
-//! it, and a new container often gets the address of an old one. So a container is identified by the interface of the host
-//! through which its question arrives. After an interface is removed, the kernel does not use its index again for a long
-//! time.
+//! A name counts only for the network namespace that asked for it (see [`RemoteName`](topology::model::fact::RemoteName)). eBPF names
+//! this namespace. The client's address in a packet does not show it: a container can send any address, address translation
+//! replaces it, and a new container often gets the address of an old one. So without eBPF, a container is identified by the interface of
+//! the host through which its question arrives. After an interface is removed, the kernel does not use its index again for a long time.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -24,6 +23,10 @@ pub(super) const LOOPBACK_INDEX: u32 = 1;
 /// The source of a DNS question.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Asker {
+    /// A socket in this namespace sent the question. A later namespace can have the same number.
+    Socket(Netns),
+    /// A server of the host received the question from another machine or namespace.
+    Elsewhere,
     /// The question was sent from this address, and did not arrive through an interface. If the address belongs to the host,
     /// a program in the host's own namespace sent the question.
     Address(IpAddr),
@@ -35,9 +38,13 @@ impl Asker {
     /// A program of the host that asks through the loopback interface.
     pub(super) const LOOPBACK: Self = Self::Address(IpAddr::V4(Ipv4Addr::LOCALHOST));
 
-    /// Whether a program in the host's own namespace may have asked, such as this peer.
-    pub(super) fn may_be_host(self) -> bool {
-        matches!(self, Self::Address(_))
+    /// Whether this peer may have asked.
+    pub(super) fn may_be_peer(self) -> bool {
+        match self {
+            Self::Socket(netns) => Some(netns) == netns::own_netns(),
+            Self::Address(_) => true,
+            Self::Elsewhere | Self::Interface(_) => false,
+        }
     }
 }
 
@@ -50,6 +57,14 @@ pub(super) struct AskerNamespaces {
 }
 
 impl AskerNamespaces {
+    /// The namespace of an asker, if it is known.
+    pub(super) fn of(&self, asker: Asker) -> Option<Netns> {
+        match asker {
+            Asker::Socket(netns) => Some(netns),
+            _ => self.by_asker.get(&asker).copied(),
+        }
+    }
+
     /// Finds the askers in the host's namespace, which contains the process `door`, and in `namespaces`. Also returns the
     /// CPU time that another thread spent on this.
     pub(super) fn read(proc_root: &Path, door: u32, namespaces: &NetnsProcesses) -> (Self, Duration) {

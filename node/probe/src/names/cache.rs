@@ -1,6 +1,7 @@
 //! Names from DNS answers, by address and by the [`Asker`] that received the answer. This module reads no clock. The time is
 //! always an argument.
 
+use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -28,6 +29,8 @@ const KEPT_MIN: Duration = Duration::from_secs(60);
 #[derive(Debug)]
 pub(super) struct DnsAnswerCache {
     by_address: RecentMap<Asker, (Asker, IpAddr), Vec<CachedDnsName>>,
+    /// What an asker has received before its time here was for an earlier namespace with the same number.
+    starts: HashMap<Asker, Instant>,
     /// Grows when an address gets a new name.
     learned: u64,
 }
@@ -44,7 +47,12 @@ struct CachedDnsName {
 impl DnsAnswerCache {
     /// An empty cache.
     pub(super) fn new() -> Self {
-        Self { by_address: RecentMap::new(ADDRESSES_MAX), learned: 0 }
+        Self { by_address: RecentMap::new(ADDRESSES_MAX), starts: HashMap::new(), learned: 0 }
+    }
+
+    /// Sets the times at which the namespaces of askers have begun.
+    pub(super) fn set_starts(&mut self, starts: HashMap<Asker, Instant>) {
+        self.starts = starts;
     }
 
     /// Adds an answer that `asker` received at `now`. Returns whether valid names were removed, because the cache was
@@ -52,12 +60,14 @@ impl DnsAnswerCache {
     pub(super) fn add(&mut self, now: Instant, asker: Asker, answer: &DnsAnswer) -> bool {
         let is_valid = |names: &Vec<CachedDnsName>| names.iter().any(|name| name.until > now);
         self.by_address.forget_while(|names| !is_valid(names));
+        let start = self.starts.get(&asker).copied();
         let mut is_full = false;
         for (address, ttl) in &answer.addresses {
             let until = now + (*ttl).clamp(TTL_MIN, TTL_MAX);
             let learned = &mut self.learned;
             let removed = self.by_address.set(asker, (asker, *address), |known| {
                 let mut names = known.unwrap_or_default();
+                names.retain(|name: &CachedDnsName| Some(name.at) >= start);
                 *learned += u64::from(add(&mut names, &answer.name, now, until));
                 names
             });
@@ -70,7 +80,8 @@ impl DnsAnswerCache {
     /// position.
     pub(super) fn names(&self, now: Instant, asker: Asker, address: IpAddr) -> impl Iterator<Item = &Arc<str>> {
         let known = self.by_address.get(&(asker, address)).into_iter().flatten();
-        known.filter(move |known| known.until > now).map(|known| &known.name)
+        let start = self.starts.get(&asker).copied();
+        known.filter(move |known| known.until > now && Some(known.at) >= start).map(|known| &known.name)
     }
 
     /// All askers that received names.
@@ -108,6 +119,21 @@ mod tests {
     use super::*;
 
     const ASKER: Asker = Asker::Interface(7);
+
+    #[test]
+    fn a_new_namespace_does_not_inherit_the_names_of_an_old_one_with_its_number() {
+        let asker = Asker::Socket(topology::Netns(7));
+        let address = IpAddr::from([192, 0, 2, 80]);
+        let answer = DnsAnswer { name: "a.test".into(), addresses: vec![(address, TTL_MAX)] };
+        let start = Instant::now();
+        let [begun, now] = [1, 2].map(|seconds| start + Duration::from_secs(seconds));
+        let mut cache = DnsAnswerCache::new();
+        cache.add(start, asker, &answer);
+        cache.set_starts([(asker, begun)].into());
+        assert_eq!(cache.names(now, asker, address).count(), 0);
+        cache.add(now, asker, &answer);
+        assert_eq!((cache.names(now, asker, address).count(), cache.revision()), (1, 2));
+    }
 
     fn answer(name: &str, ttl: u64, addresses: &[IpAddr]) -> DnsAnswer {
         let ttl = Duration::from_secs(ttl);

@@ -13,9 +13,9 @@ const IPV6_HEADER: usize = 40;
 pub(super) struct Datagram<'a> {
     pub(super) from: SocketAddr,
     pub(super) to: SocketAddr,
-    is_tcp: bool,
+    pub(super) is_tcp: bool,
     /// The captured part of the payload, without later fragments.
-    payload: &'a [u8],
+    pub(super) payload: &'a [u8],
 }
 
 impl<'a> Datagram<'a> {

@@ -4,9 +4,11 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use connections::ebpf::TappedPayload;
 use hickory_resolver::proto::op::{Header, MessageType, OpCode, Query, ResponseCode};
 use hickory_resolver::proto::rr::{DNSClass, Name, RData, Record, RecordType};
 use hickory_resolver::proto::serialize::binary::{BinDecodable, BinDecoder};
+use topology::Netns;
 use topology::model::fact::Failure;
 
 use super::datagram::Datagram;
@@ -53,14 +55,23 @@ pub(super) struct DnsAnswer {
 impl<'a> DnsMessage<'a> {
     /// Parses the messages in `packet`, which begins with its IP header.
     pub(super) fn in_packet(packet: &'a [u8]) -> impl Iterator<Item = Self> {
-        let datagram = Datagram::in_packet(packet).into_iter();
-        datagram.flat_map(|datagram| {
-            datagram.messages().filter_map(move |message| Self::parse(datagram.from, datagram.to, message))
-        })
+        Datagram::in_packet(packet).into_iter().flat_map(|datagram| Self::in_datagram(&datagram, None))
+    }
+
+    /// Parses the messages that eBPF has copied at a socket.
+    pub(super) fn at_socket(payload: TappedPayload<'a>) -> impl Iterator<Item = Self> {
+        let [own, server] = [payload.port, DNS_PORT].map(|port| SocketAddr::from((Ipv4Addr::UNSPECIFIED, port)));
+        let (from, to) = if payload.is_sent { (own, server) } else { (server, own) };
+        Self::in_datagram(&Datagram { from, to, is_tcp: payload.is_tcp, payload: payload.bytes }, Some(payload.netns))
+    }
+
+    fn in_datagram(datagram: &Datagram<'a>, netns: Option<Netns>) -> impl Iterator<Item = Self> + use<'a> {
+        let Datagram { from, to, .. } = *datagram;
+        datagram.messages().filter_map(move |message| Self::parse(netns, from, to, message))
     }
 
     /// `None` if the message is not from or to a DNS server, does not concern addresses, or is invalid.
-    fn parse(from: SocketAddr, to: SocketAddr, message: &'a [u8]) -> Option<Self> {
+    fn parse(netns: Option<Netns>, from: SocketAddr, to: SocketAddr, message: &'a [u8]) -> Option<Self> {
         let mut decoder = BinDecoder::new(message);
         let header = Header::read(&mut decoder).ok()?;
         let is_answer = header.metadata.message_type == MessageType::Response;
@@ -75,7 +86,7 @@ impl<'a> DnsMessage<'a> {
         if !asks_for_addresses || query_class != DNSClass::IN {
             return None;
         }
-        let question = DnsQuestion { client, server, id: header.metadata.id, name: text(&name)?, kind };
+        let question = DnsQuestion { netns, client, server, id: header.metadata.id, name: text(&name)?, kind };
         if !is_answer {
             return Some(Self::Question(question));
         }
@@ -319,6 +330,7 @@ mod tests {
         let mut nothing = answer.clone();
         nothing.metadata.response_code = ResponseCode::NXDomain;
         let of = |client: &str, server: &str| DnsQuestion {
+            netns: None,
             client: client.parse().unwrap(),
             server: server.parse().unwrap(),
             id: 7,

@@ -1,7 +1,7 @@
 //! Collects the DNS queries and responses of all network namespaces, and reports the [failed look-ups](super::failed_lookups).
 //!
-//! The messages of Docker's embedded resolver never leave the namespace of their container. Two raw sockets in that namespace get
-//! copies of the queries and of the responses. They keep the namespace alive, so they are closed as soon as the last process has ended.
+//! The messages of Docker's embedded resolver never leave the namespace of their container. Without eBPF, two raw sockets in that
+//! namespace get copies of the queries and of the responses. They keep the namespace alive, so they are closed as soon as the last process has ended.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddrV4;
@@ -42,7 +42,8 @@ const ASKERS_KEPT: Duration = Duration::from_secs(60);
 /// A network namespace with processes, and the DNS servers in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DnsNamespace {
-    process: ProcessId,
+    /// Its oldest process.
+    pub(super) process: ProcessId,
     has_embedded_resolver: bool,
     /// Whether it serves DNS to other namespaces.
     is_server: bool,
@@ -62,6 +63,7 @@ impl DnsNamespace {
 /// The state between two batches.
 pub(super) struct LookupSignals {
     config: Config,
+    host: Option<Netns>,
     lookups: FailedLookups,
     namespaces: BTreeMap<Netns, DnsNamespace>,
     /// The raw sockets. `None` if they could not be opened. This is tried again when the namespaces change.
@@ -76,6 +78,7 @@ pub(super) struct LookupSignals {
 impl LookupSignals {
     pub(super) fn new(config: Config) -> Self {
         Self {
+            host: config.host_netns(),
             config,
             lookups: FailedLookups::new(),
             namespaces: BTreeMap::new(),
@@ -97,12 +100,19 @@ impl LookupSignals {
         let mut batch = Batch::default();
         batch.is_cut = snooped.is_cut;
         for (asker, name, outcomes) in snooped.rows() {
-            batch.add(self.netns_of(asker, now), name.clone(), outcomes);
+            let client = match asker {
+                // It belongs to another host on this kernel, or has already ended.
+                Asker::Socket(netns) if !self.namespaces.contains_key(&netns) => continue,
+                Asker::Socket(netns) => Some(netns),
+                Asker::Elsewhere => None,
+                Asker::Address(_) | Asker::Interface(_) => self.netns_of(asker, now),
+            };
+            batch.add(client, name.clone(), outcomes);
         }
         for (netns, socket) in &self.sockets {
             socket.iter().for_each(|socket| socket.read(*netns, &mut batch));
         }
-        let host = self.askers.as_ref().and_then(|(askers, _)| askers.by_asker.get(&Asker::LOOPBACK).copied());
+        let host = self.host;
         let is_ignored = |netns: Netns, name: &str| {
             let is_own_name = stems(name).any(|stem| self.config.own_names.iter().any(|own| own == stem));
             // A DNS server in a container asks for its clients.
@@ -124,10 +134,14 @@ impl LookupSignals {
     /// Opens and closes raw sockets, if the namespaces have changed.
     fn follow_namespaces(&mut self) {
         let shared = &self.config.received.0;
+        let needs_sockets = !shared.is_at_sockets();
+        self.sockets.retain(|_, _| needs_sockets);
         let changed = shared.with(|known| (known.namespaces != self.namespaces).then(|| known.namespaces.clone()));
         let Some(namespaces) = changed else { return };
         self.sockets.retain(|netns, socket| socket.is_some() && namespaces.contains_key(netns));
-        for (netns, namespace) in namespaces.iter().filter(|(_, namespace)| namespace.has_embedded_resolver) {
+        for (netns, namespace) in
+            namespaces.iter().filter(|(_, namespace)| needs_sockets && namespace.has_embedded_resolver)
+        {
             self.sockets.entry(*netns).or_insert_with(|| {
                 let (socket, cpu_time) =
                     netns::run_in_netns(&self.config.proc_root, *netns, namespace.process.pid, ResolverSockets::open)
@@ -149,7 +163,7 @@ impl LookupSignals {
             self.config.received.0.spend(cpu_time);
             (askers, now)
         });
-        askers.by_asker.get(&asker).copied()
+        askers.of(asker)
     }
 }
 

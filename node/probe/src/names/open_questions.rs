@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use hickory_resolver::proto::rr::RecordType;
+use topology::Netns;
 
 use super::askers::{Asker, LOOPBACK_INDEX};
 use super::recent_map::RecentMap;
@@ -29,6 +30,8 @@ const OPEN_FOR: Duration = Duration::from_secs(10);
 /// A question with its client and server. Its answer has the same values, so the two can be matched.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct DnsQuestion {
+    /// The namespace of the socket at which eBPF has seen it. Then only the ports of both addresses are known.
+    pub(super) netns: Option<Netns>,
     pub(super) client: SocketAddr,
     pub(super) server: SocketAddr,
     pub(super) id: u16,
@@ -84,15 +87,25 @@ impl OpenDnsQuestions {
     /// Records that `question` was seen at `now`. Ignores it if it is unknown who asks. Returns the asker, unless packets were
     /// dropped recently: then a missing answer means nothing.
     pub(super) fn asked(&mut self, now: Instant, question: DnsQuestion, seen: PacketSighting) -> Option<Asker> {
-        self.open.forget_while(|question| !question.is_open(now));
-        self.arrived.forget_while(|question| !question.is_open(now));
+        self.close_old(now);
         let asker = self.asker(now, &question, seen)?;
+        self.asked_by(now, question, asker)
+    }
+
+    /// Like [`Self::asked`], if the asker is known.
+    pub(super) fn asked_by(&mut self, now: Instant, question: DnsQuestion, asker: Asker) -> Option<Asker> {
+        self.close_old(now);
         let open = OpenQuestion { asker, asked: now };
         if matches!(asker, Asker::Interface(_)) {
             self.arrived.set(asker, question.untranslated(), |_| open);
         }
         self.open.set(asker, question, |_| open);
         self.dropped_at.is_none_or(|at| now.saturating_duration_since(at) >= OPEN_FOR).then_some(asker)
+    }
+
+    fn close_old(&mut self, now: Instant) {
+        self.open.forget_while(|question| !question.is_open(now));
+        self.arrived.forget_while(|question| !question.is_open(now));
     }
 
     fn asker(&self, now: Instant, question: &DnsQuestion, seen: PacketSighting) -> Option<Asker> {
@@ -137,6 +150,7 @@ mod tests {
 
     fn question(id: u16) -> DnsQuestion {
         DnsQuestion {
+            netns: None,
             client: "192.0.2.7:4000".parse().unwrap(),
             server: "192.0.2.53:53".parse().unwrap(),
             id,

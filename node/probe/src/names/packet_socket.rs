@@ -1,4 +1,4 @@
-//! Opens a [`PacketSocket`] for DNS questions and answers. Of the other packets, its filter passes only samples that show their number.
+//! Opens a [`PacketSocket`] for DNS questions and answers, on a host without eBPF.
 
 use std::io;
 use std::path::Path;
@@ -18,12 +18,6 @@ use crate::packet_socket::steps::{
 /// Maximum number of bytes captured per packet. Answers over UDP usually have at most 1,232 bytes, and at most 4,096 if
 /// the server has a high limit. If an answer is longer, only the records that fit are read.
 pub(super) const CAPTURE_MAX: usize = 4096 + 128;
-
-/// The filter passes one in this many other packets, at random. Must be a power of two.
-pub(super) const PACKETS_PER_SAMPLE: u32 = 4096;
-
-/// Length of such a sample: only the version of IP leaves the kernel.
-pub(super) const SAMPLE_BYTES: usize = 1;
 
 /// Why DNS answers cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -54,13 +48,13 @@ pub(super) fn open(proc_root: &Path, door: u32) -> Result<(PacketSocket, Duratio
 /// DNS questions to port 53, and TCP segments with data from or to this port. Packets begin with their IP header. Packets that
 /// leave through the loopback interface (index 1) count as other packets, because they are seen again when they arrive.
 #[rustfmt::skip] // one instruction per line
-fn filter() -> [libc::sock_filter; 31] {
+fn filter() -> [libc::sock_filter; 27] {
     const UDP: u32 = 17;
     const PUSH: u32 = 0x08;
     const DNS_PORT: u32 = 53;
     const IS_ANSWER: u32 = 0x80;
     const FRAGMENT_OFFSET: u32 = 0x1fff;
-    // A comment names the target step if it is not the next step.
+    // A comment names the target step if it is not the next step. Step 27 rejects a packet.
     [
         ancillary(libc::SKF_AD_PKTTYPE),                    //  0
         equal(PACKET_OUTGOING, 0, 2),                       //  1: else 4
@@ -89,10 +83,6 @@ fn filter() -> [libc::sock_filter; 31] {
         half_after(2),                                      // 24: destination port
         equal(DNS_PORT, 0, 1),                              // 25: else 27
         take(CAPTURE_MAX as u32),                           // 26
-        ancillary(libc::SKF_AD_RANDOM),                     // 27: other packets
-        any_bit(PACKETS_PER_SAMPLE - 1, 1, 0),              // 28: then 30
-        take(SAMPLE_BYTES as u32),                          // 29
-        take(0),                                            // 30
     ]
 }
 
@@ -120,6 +110,7 @@ mod tests {
         use std::net::{TcpListener, TcpStream, UdpSocket};
 
         use super::*;
+        use crate::packet_socket::SAMPLE_BYTES;
         use testnetns::with_new_netns;
 
         /// The last byte of each waiting packet, without the samples.

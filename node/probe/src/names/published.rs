@@ -51,14 +51,14 @@ impl PublishedNames {
         let mut differs = self.by_address.len() != before;
         let mut askers: BTreeMap<Netns, Vec<Asker>> = BTreeMap::new();
         for asker in known.cache.askers() {
-            if let Some(netns) = namespaces.by_asker.get(&asker) {
-                askers.entry(*netns).or_default().push(asker);
+            if let Some(netns) = namespaces.of(asker) {
+                askers.entry(netns).or_default().push(asker);
             }
         }
         for (address, clients) in wanted.iter().filter(|(address, _)| selected.contains(address)) {
             let names = self.by_address.entry(*address).or_default();
             let before = names.received.len();
-            let is_own = |netns: Netns, asker: Asker| namespaces.by_asker.get(&asker) == Some(&netns);
+            let is_own = |netns: Netns, asker: Asker| namespaces.of(asker) == Some(netns);
             let asks_itself = |netns: Netns| askers.contains_key(&netns);
             names.received.retain(|&(netns, asker), _| {
                 clients.contains(&netns) && (is_own(netns, asker) || (asker == Asker::LOOPBACK && !asks_itself(netns)))

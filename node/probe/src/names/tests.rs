@@ -114,10 +114,10 @@ fn the_status_says_what_works_and_what_does_not() {
             "too many DNS answers: some names are missing",
         ),
         (
-            &|shared| shared.pauses_until(Instant::now()),
+            &|shared| assert!(shared.count_packets(Instant::now() + Duration::from_secs(20), u32::MAX).is_some()),
             SourceState::Degraded,
             "answers and reverse look-ups",
-            "too many packets: DNS is watched only at times, so names and failures can be missing",
+            "too many packets: they are watched only at times, so DNS names and failed look-ups can be missing",
         ),
     ];
     for (change, state, mode, reason) in cases {

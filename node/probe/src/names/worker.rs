@@ -37,7 +37,7 @@ pub(super) async fn run_restarting(config: Config, shared: Arc<NameWorkerState>,
     let work = move |shared: Arc<NameWorkerState>| {
         let config = config.clone();
         async move {
-            tokio::join!(snoop::run(&config.proc_root, config.netns_pid, &shared), look_up(config.resolver, &shared));
+            tokio::join!(snoop::run(&config, &shared), look_up(config.resolver, &shared));
         }
     };
     keep_at(work, shared, stop).await;

@@ -2,10 +2,11 @@
 //! time.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use probe_base::event_budget::EventBudget;
 use probe_base::schedule::thread_cpu_time;
 use tokio::sync::Notify;
 use topology::Netns;
@@ -15,8 +16,9 @@ use super::cache::DnsAnswerCache;
 use super::failed_lookups::Batch;
 use super::lookup_signals::DnsNamespace;
 use super::reverse_lookup::ReverseLookups;
+use crate::packet_socket::PACKETS;
 
-/// Time for which the status reports dropped answers and names, and a pause.
+/// Time for which the status reports dropped answers and names.
 const DROPS_SHOWN: Duration = Duration::from_secs(60);
 
 /// The learned names, and the lookups to do.
@@ -49,6 +51,8 @@ impl LearnedNames {
 pub(super) struct NameWorkerState {
     pub(super) known: Mutex<LearnedNames>,
     snooping: Mutex<SnoopFailures>,
+    /// Whether eBPF copies the messages at their sockets.
+    is_at_sockets: AtomicBool,
     /// Notified when lookups may be due.
     pub(super) wanted: Notify,
     /// Why there is no worker thread.
@@ -60,13 +64,13 @@ pub(super) struct NameWorkerState {
     accounted: AtomicU64,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct SnoopFailures {
     /// Why DNS answers cannot be read.
     failure: Option<String>,
     dropped_at: Option<Instant>,
-    /// The end of the last pause, which can be in the future.
-    paused_until: Option<Instant>,
+    /// That of the packet socket.
+    budget: EventBudget,
 }
 
 /// Whether DNS answers are read, and what is wrong.
@@ -83,7 +87,12 @@ impl NameWorkerState {
     pub(super) fn new() -> Self {
         Self {
             known: Mutex::new(LearnedNames::new()),
-            snooping: Mutex::default(),
+            snooping: Mutex::new(SnoopFailures {
+                failure: None,
+                dropped_at: None,
+                budget: EventBudget::new(PACKETS, Instant::now()),
+            }),
+            is_at_sockets: AtomicBool::new(false),
             wanted: Notify::new(),
             failure: Mutex::default(),
             spent: AtomicU64::new(0),
@@ -109,15 +118,9 @@ impl NameWorkerState {
     /// Whether DNS answers are read at `now`, and what is wrong.
     pub(super) fn snooping(&self, now: Instant) -> SnoopingStatus {
         let state = self.snooping.lock().unwrap_or_else(PoisonError::into_inner);
-        let gaps = [
-            (state.dropped_at, "too many DNS answers: some names are missing"),
-            (
-                state.paused_until,
-                "too many packets: DNS is watched only at times, so names and failures can be missing",
-            ),
-        ];
-        let is_recent = |at: Instant| now.saturating_duration_since(at) < DROPS_SHOWN;
-        let gap = gaps.into_iter().find(|(at, _)| at.is_some_and(is_recent)).map(|(_, reason)| reason.to_owned());
+        let has_dropped = state.dropped_at.is_some_and(|at| now.saturating_duration_since(at) < DROPS_SHOWN);
+        let dropped = has_dropped.then(|| "too many DNS answers: some names are missing".to_owned());
+        let gap = dropped.or_else(|| state.budget.problem(now, "DNS names and failed look-ups"));
         SnoopingStatus { works: state.failure.is_none(), problem: state.failure.clone().or(gap) }
     }
 
@@ -133,9 +136,22 @@ impl NameWorkerState {
         self.snooping.lock().unwrap_or_else(PoisonError::into_inner).dropped_at = Some(now);
     }
 
-    pub(super) fn pauses_until(&self, end: Instant) {
+    pub(super) fn is_at_sockets(&self) -> bool {
+        self.is_at_sockets.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_at_sockets(&self, is_at_sockets: bool) {
+        self.is_at_sockets.store(is_at_sockets, Ordering::Relaxed);
+    }
+
+    /// Counts packets that the packet socket has rejected. Returns the time for which it must be closed now.
+    pub(super) fn count_packets(&self, now: Instant, packets: u32) -> Option<Duration> {
+        let mut state = self.snooping.lock().unwrap_or_else(PoisonError::into_inner);
+        state.budget.spend(now, packets.into());
+        let pause = state.budget.pause(now)?;
+        drop(state);
         self.with(|known| known.responses.is_cut = true);
-        self.snooping.lock().unwrap_or_else(PoisonError::into_inner).paused_until = Some(end);
+        Some(pause)
     }
 
     /// Adds the CPU time of this thread since the last call. Only the worker thread may call this method.

@@ -68,12 +68,16 @@ struct Probe {
 }
 
 impl Probe {
-    fn start(door: u32, resolver: SocketAddr) -> Self {
+    fn start(door: u32, resolver: SocketAddr, ebpf: bool) -> Self {
         let (sender, updates) = mpsc::channel(64);
         let (wanted, receiver) = watch::channel(Arc::default());
         let stop = CancellationToken::new();
-        let config =
-            Config { netns_pid: door, resolver: DnsResolver::At(resolver), ..Config::new(PathBuf::from("/proc")) };
+        let config = Config {
+            netns_pid: door,
+            ebpf,
+            resolver: DnsResolver::At(resolver),
+            ..Config::new(PathBuf::from("/proc"))
+        };
         let ended = names::spawn(config, sender, receiver, stop.clone());
         Self { updates, wanted, stop, ended }
     }
@@ -111,7 +115,7 @@ impl Probe {
 #[tokio::test]
 async fn an_address_without_a_dns_answer_is_looked_up_and_its_name_must_have_the_address() {
     let server = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    let mut probe = Probe::start(std::process::id(), server.local_addr().unwrap());
+    let mut probe = Probe::start(std::process::id(), server.local_addr().unwrap(), false);
     // Each of the two addresses needs two queries. The reverse name of the first address is false: this name has another
     // address.
     let serving = std::thread::spawn(move || (0..4).for_each(|_| serve_one(&server)));
@@ -183,13 +187,18 @@ mod needs_root {
     #[tokio::test]
     #[ignore = "needs root: run `make unit-as-root`"]
     async fn a_name_comes_from_the_hosts_dns_answer_and_not_from_forged_ones() {
+        for ebpf in [true, false] {
+            check_forged_answers(ebpf).await;
+        }
+    }
+
+    async fn check_forged_answers(ebpf: bool) {
         let host = Host::start();
         let nobody = SocketAddr::from((Ipv4Addr::LOCALHOST, 9));
-        let mut probe = Probe::start(host.door, nobody);
-        let ProbeUpdate::Status(probe::SourceId::Names, status) = timeout(WAIT_MAX, probe.next()).await.unwrap() else {
-            panic!("a status");
-        };
-        assert_eq!((status.state, status.mode.as_str()), (SourceState::Ok, "answers and reverse look-ups"));
+        let mut probe = Probe::start(host.door, nobody, ebpf);
+        let mode = if ebpf { "eBPF and reverse look-ups" } else { "answers and reverse look-ups" };
+        let is_ready = |update| matches!(update, ProbeUpdate::Status(_, status) if (status.state, status.mode.as_str()) == (SourceState::Ok, mode));
+        while !is_ready(timeout(WAIT_MAX, probe.next()).await.unwrap()) {}
         // The client asks again until a name is published, because the probe may need some time before it reads answers.
         let address: IpAddr = [192, 0, 2, 80].into();
         probe.want(&[host.door], &[address, FORGED.into()]);
@@ -214,6 +223,12 @@ mod needs_root {
     #[tokio::test]
     #[ignore = "needs root: run `make unit-as-root`"]
     async fn a_name_counts_only_for_the_container_that_asked() {
+        for ebpf in [true, false] {
+            check_containers(ebpf).await;
+        }
+    }
+
+    async fn check_containers(ebpf: bool) {
         let network = TestNetwork::new();
         // The gateway replaces the client's address in a query with its own address.
         network.gateway.run(|| {
@@ -229,7 +244,7 @@ table ip dns {
             .map(|place| place.run(|| gettid().as_raw_nonzero().get().cast_unsigned()));
         let server = network.server.run(|| UdpSocket::bind("10.41.0.2:53").unwrap());
         let client = network.client.run(|| UdpSocket::bind("10.40.0.2:0").unwrap());
-        let mut probe = Probe::start(threads[1], SocketAddr::from((Ipv4Addr::LOCALHOST, 9)));
+        let mut probe = Probe::start(threads[1], SocketAddr::from((Ipv4Addr::LOCALHOST, 9)), ebpf);
         let address: IpAddr = [192, 0, 2, 80].into();
         probe.want(&threads, &[address]);
         let mut query = Message::query();

@@ -106,8 +106,8 @@ pub(crate) struct HostChanges {
 pub(crate) struct Observations {
     pub(crate) signals: Vec<Signal>,
     pub(crate) has_lost_signals: bool,
-    /// Why the clients of closed ports are unknown.
-    pub(crate) refusals_error: Option<String>,
+    /// Why some or all clients of closed ports are unknown.
+    pub(crate) refusals_problem: Option<String>,
     pub(crate) findings: LogFindings,
     /// Empty without `--record-diagnosis`.
     pub(crate) recorded_logs: Vec<LogReading>,

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use flows::{EndedConnections, TrafficTotals};
+use probe_base::event_budget::{EventBudget, KernelEvents};
 use probe_base::{ProbeUpdate, SourceId};
 use topology::model::fact::Direction;
 
@@ -13,6 +14,9 @@ use crate::loss::LOSS_SHOWN;
 use crate::netns::{NetnsProcesses, NetnsScans};
 use crate::sockets::snapshot::NetnsClassifiers;
 
+/// The kernel builds each one in a task of its own, and delays the removal of the socket for it.
+const NOTIFICATIONS: KernelEvents = KernelEvents { name: "short connections", cost: Duration::from_micros(3) };
+
 /// Receives the notifications while eBPF is not available.
 #[derive(Debug)]
 pub(crate) struct DestroyedSocketSource {
@@ -21,11 +25,13 @@ pub(crate) struct DestroyedSocketSource {
     health: Option<DestroyListenerHealth>,
     losses: u64,
     lost_at: Option<Instant>,
+    budget: EventBudget,
 }
 
 impl DestroyedSocketSource {
     pub(crate) fn new(proc_root: &Path) -> Self {
-        Self { proc_root: proc_root.to_owned(), feed: None, health: None, losses: 0, lost_at: None }
+        let budget = EventBudget::new(NOTIFICATIONS, Instant::now());
+        Self { proc_root: proc_root.to_owned(), feed: None, health: None, losses: 0, lost_at: None, budget }
     }
 
     /// Whether this source reports ended connections, at least in the host's own namespace.
@@ -40,6 +46,10 @@ impl DestroyedSocketSource {
 
     /// The problem of this source at `now`. `None` if the source works, or if it is not needed.
     pub(crate) fn problem(&self, now: Instant) -> Option<String> {
+        self.budget.problem(now, "some of their edges").or_else(|| self.problem_of_listener(now))
+    }
+
+    fn problem_of_listener(&self, now: Instant) -> Option<String> {
         let has_lost = self.lost_at.is_some_and(|at| now.saturating_duration_since(at) < LOSS_SHOWN);
         let problem = match self.health? {
             DestroyListenerHealth::Everywhere if !has_lost => return None,
@@ -56,7 +66,7 @@ impl DestroyedSocketSource {
     }
 
     /// The connections that ended since the last call, and the CPU time of the listening thread. Stops listening if
-    /// `is_needed` is false.
+    /// `is_needed` is false, and during a pause of the budget.
     pub(crate) fn take(
         &mut self,
         now: Instant,
@@ -66,7 +76,7 @@ impl DestroyedSocketSource {
         classifiers: &NetnsClassifiers,
         updates: &mut Vec<ProbeUpdate>,
     ) -> (Vec<EndedConnections>, Duration) {
-        if !is_needed {
+        if !is_needed || self.budget.pause(now).is_some() {
             self.feed = None;
             self.health = None;
             return (Vec::new(), Duration::ZERO);
@@ -74,6 +84,7 @@ impl DestroyedSocketSource {
         let feed = self.feed.get_or_insert_with(|| destroyed::spawn(&self.proc_root));
         let batch = feed.drain(namespaces);
         self.health = Some(batch.health);
+        self.budget.spend(now, (batch.destroyed.len() + batch.unknown_netns) as u64 + batch.dropped);
         let losses = self.losses + batch.dropped + batch.overruns + batch.unknown_netns as u64;
         if self.losses != losses {
             self.losses = losses;
