@@ -119,8 +119,8 @@ pub struct EndedConnections {
     pub port: u16,
     /// Port of the client. 0 if this is the sum of several connections.
     pub client_port: u16,
-    /// Port of the client in the last of these connections. Conntrack finds a connection only with both ports.
-    pub last_client_port: u16,
+    /// The ports of the client in up to 16 of the last connections. Conntrack finds a connection only with both ports.
+    pub last_client_ports: Vec<u16>,
     /// Number of connections, and their total traffic.
     pub totals: TrafficTotals,
     /// Smoothed round trip time of the last connection, in microseconds; 0 if it was not measured.

@@ -91,9 +91,10 @@ impl Tracker {
     pub fn note_closed_udp(&mut self, sockets: Vec<ClosedUdpSocket>, now: Instant) {
         self.closed_udp.retain(|_, (_, at)| now.saturating_duration_since(*at) < CLOSED_UDP_KEPT);
         free_spare_room(&mut self.closed_udp);
-        let room = FLOWS_MAX.saturating_sub(self.closed_udp.len());
-        for socket in sockets.into_iter().take(room) {
-            self.closed_udp.insert((socket.netns, socket.port), (socket.task, now));
+        for ClosedUdpSocket { netns, port, task } in sockets {
+            if self.closed_udp.len() < FLOWS_MAX || self.closed_udp.contains_key(&(netns, port)) {
+                self.closed_udp.insert((netns, port), (task, now));
+            }
         }
     }
 

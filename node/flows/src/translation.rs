@@ -13,15 +13,6 @@ pub struct AddressTranslation {
     pub destination: SocketAddr,
 }
 
-impl AddressTranslation {
-    /// The same translation with the client port 0.
-    #[must_use]
-    pub fn without_client_port(mut self) -> Self {
-        self.source.set_port(0);
-        self
-    }
-}
-
 /// A connection, as one of its sockets sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SocketAddresses {
@@ -35,18 +26,6 @@ pub struct SocketAddresses {
     pub remote: SocketAddr,
 }
 
-impl SocketAddresses {
-    /// What all connections of this client to this server have in common: the same addresses, with the client port 0.
-    #[must_use]
-    pub fn without_client_port(mut self) -> Self {
-        match self.direction {
-            Direction::Outgoing => self.local.set_port(0),
-            Direction::Incoming => self.remote.set_port(0),
-        }
-        self
-    }
-}
-
 /// Looks up the address translation of connections. A connection without a result is not translated, as far as is known.
 pub trait TranslationLookup {
     /// Asks the kernel, which knows a connection from its first packet until at least ten seconds after its end. This takes some
@@ -55,10 +34,6 @@ pub trait TranslationLookup {
 
     /// The translation in the last dump of the kernel's table.
     fn dumped(&self, socket: SocketAddresses) -> Option<AddressTranslation>;
-
-    /// The translations that the last dump has for any port of this client, each [without this
-    /// port](AddressTranslation::without_client_port) and with its number of connections.
-    fn dumped_for_any_port(&self, socket: SocketAddresses) -> Vec<(AddressTranslation, u32)>;
 }
 
 /// The remote end of a flow, with its real address instead of the translated one.

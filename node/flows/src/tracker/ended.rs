@@ -14,8 +14,7 @@ use super::namespace::ListedConnection;
 use super::{Tracker, flow_key, likely_flow, listeners_flow};
 use crate::translation::RemoteEnd;
 use crate::{
-    AddressTranslation, ClockReading, EndSource, EndedConnections, RoundInput, SocketCookie, TcpInfo, TrafficTotals,
-    TranslationLookup,
+    ClockReading, EndSource, EndedConnections, RoundInput, SocketCookie, TcpInfo, TrafficTotals, TranslationLookup,
 };
 
 /// Maximum time that the report of an ended connection waits for its namespace.
@@ -35,8 +34,8 @@ pub(super) struct WaitingEnd {
     pub(super) ended: EndedConnections,
     /// How the connection is counted until its process is known. `None` if no scan listed it.
     pub(super) listed: Option<CountedConnection>,
-    /// It is looked up at once, because conntrack forgets a translation before [`PROCESS_WAIT_MAX`].
-    remote_end: LikelyRemoteEnd,
+    /// They are looked up at once, because conntrack forgets a translation before [`PROCESS_WAIT_MAX`].
+    remote_ends: RemoteEnds,
     since: Instant,
     /// The connections have ended at this time or later.
     ended_after: Timestamp,
@@ -70,8 +69,8 @@ impl Tracker {
                 // Neither the source nor a scan knows the direction, so the connection is not counted.
                 None if ended.is_direction_unknown => {}
                 None => {
-                    let remote_end = likely_remote_end(&ended, round.translations);
-                    self.wait(ended, None, remote_end, round);
+                    let remote_ends = remote_ends(&ended, round.translations);
+                    self.wait(ended, None, remote_ends, round);
                 }
             }
         }
@@ -91,7 +90,7 @@ impl Tracker {
             self.flows.close(&mut counted);
             let port = if direction == Direction::Incoming { local.port() } else { remote.port() };
             let ended = EndedConnections { direction, port, ..ended };
-            self.wait(ended, Some(counted), LikelyRemoteEnd::One(remote_end), round);
+            self.wait(ended, Some(counted), vec![(remote_end, 1)], round);
             return;
         }
         let TrafficTotals { sent, received, counters, .. } = ended.totals;
@@ -105,11 +104,11 @@ impl Tracker {
         &mut self,
         ended: EndedConnections,
         listed: Option<CountedConnection>,
-        remote_end: LikelyRemoteEnd,
+        remote_ends: RemoteEnds,
         round: &RoundInput<'_>,
     ) {
         let ended_after = self.previous_round_at.map_or(round.now.at, |previous| previous.min(round.now.at));
-        self.waiting.push(WaitingEnd { ended, listed, remote_end, since: round.now.clock, ended_after });
+        self.waiting.push(WaitingEnd { ended, listed, remote_ends, since: round.now.clock, ended_after });
     }
 
     /// Counts the waiting connections whose process and namespace are known by now. After [`PROCESS_WAIT_MAX`], a connection
@@ -138,13 +137,11 @@ impl Tracker {
                 self.waiting.push(waiting);
                 continue;
             }
-            match &waiting.remote_end {
+            match waiting.remote_ends.as_slice() {
                 // The namespace ended before a scan could read it, or it belongs to another host with the same kernel (a
                 // system container).
                 _ if !is_namespace_known || waiting.is_of_earlier_namespace(&first_starts) => {}
-                LikelyRemoteEnd::ManyClients => {}
-                LikelyRemoteEnd::Servers(servers) => self.divide(&waiting, servers, &by_ownerless_key, round),
-                LikelyRemoteEnd::One(remote_end) => {
+                [(remote_end, _)] => {
                     let listed = waiting.listed;
                     let rated =
                         listed.map_or_else(TrafficTotals::default, |counted| TrafficTotals::of_one(counted.info));
@@ -157,22 +154,22 @@ impl Tracker {
                     );
                     listed.iter().for_each(|counted| self.flows.remove(counted));
                 }
+                several => self.divide(&waiting, several, &by_ownerless_key, round),
             }
         }
     }
 
-    /// Divides connections among the servers behind one address, in proportion to the number of recent connections to each
-    /// server.
+    /// Divides connections among the servers or the clients behind one address, in proportion to their samples.
     fn divide(
         &mut self,
         waiting: &WaitingEnd,
-        servers: &[(RemoteEnd, u32)],
+        remote_ends: &[(RemoteEnd, u32)],
         by_ownerless_key: &HashMap<OwnerlessFlowKey, FlowKey>,
         round: &RoundInput<'_>,
     ) {
-        let weights: Vec<u32> = servers.iter().map(|(_, weight)| *weight).collect();
+        let weights: Vec<u32> = remote_ends.iter().map(|(_, weight)| *weight).collect();
         let shares = shares(waiting.ended.totals.count, &weights, &mut self.next_server);
-        for ((remote_end, _), count) in servers.iter().zip(shares).filter(|(_, count)| *count > 0) {
+        for ((remote_end, _), count) in remote_ends.iter().zip(shares).filter(|(_, count)| *count > 0) {
             let share = EndedConnections { totals: waiting.ended.totals.share(count), ..waiting.ended.clone() };
             self.count_ended(
                 (&share, waiting.ended_after),
@@ -234,42 +231,27 @@ fn evidence(source: EndSource) -> Evidence {
     if source == EndSource::Ebpf { Evidence::EBPF } else { Evidence::DESTROYED }
 }
 
-/// The remote end of the connections in a report.
-#[derive(Debug)]
-enum LikelyRemoteEnd {
-    One(RemoteEnd),
-    /// Several clients appear under one address, so the real client is unknown. The connection is counted only at the
-    /// client's end.
-    ManyClients,
-    /// Servers behind one address, each with its number of recent connections.
-    Servers(Vec<(RemoteEnd, u32)>),
-}
+/// The remote ends of the connections in a report, each with its number of samples. Never empty.
+type RemoteEnds = Vec<(RemoteEnd, u32)>;
 
-/// The likely remote end of ended connections. Only the last one can be looked up. The others are assumed to be translated like the
-/// recent connections between the same addresses.
-fn likely_remote_end(ended: &EndedConnections, translations: &dyn TranslationLookup) -> LikelyRemoteEnd {
-    let socket = ended.socket(ended.last_client_port);
-    let of_last = translations.ask(socket).map(AddressTranslation::without_client_port);
-    let is_known = of_last.is_some() && ended.totals.count == 1;
-    let mut recent = if is_known { Vec::new() } else { translations.dumped_for_any_port(socket) };
-    if let Some(of_last) = of_last
-        && recent.iter().all(|(translation, _)| *translation != of_last)
-    {
-        recent.push((of_last, 1));
-    }
-    let remote_end = |translation| RemoteEnd::new(socket.direction, socket.local, socket.remote, translation);
-    match (recent.as_slice(), socket.direction) {
-        ([], _) => LikelyRemoteEnd::One(remote_end(None)),
-        ([(only, _)], _) => LikelyRemoteEnd::One(remote_end(Some(*only))),
-        (servers, Direction::Outgoing) => LikelyRemoteEnd::Servers(
-            servers.iter().map(|(translation, count)| (remote_end(Some(*translation)), *count)).collect(),
-        ),
-        // One client that connected to several addresses of the server.
-        ([(first, _), rest @ ..], _) if rest.iter().all(|(translation, _)| translation.source == first.source) => {
-            LikelyRemoteEnd::One(remote_end(Some(*first)))
+/// Looks up the last connections of a report. They are a sample of all, if the address that the socket saw stands for several servers
+/// or clients.
+fn remote_ends(ended: &EndedConnections, translations: &dyn TranslationLookup) -> RemoteEnds {
+    let any = ended.socket(0);
+    let remote_end = |translation| RemoteEnd::new(any.direction, any.local, any.remote, translation);
+    let mut samples = RemoteEnds::new();
+    for port in &ended.last_client_ports {
+        let found = translations.ask(ended.socket(*port)).map(|translation| remote_end(Some(translation)));
+        // Most flows have their real remote address, so that one query is enough.
+        if samples.is_empty() && found.is_none_or(|found| found.remote == ended.remote) {
+            return vec![(found.unwrap_or_else(|| remote_end(None)), 1)];
         }
-        _ => LikelyRemoteEnd::ManyClients,
+        match samples.iter_mut().find(|(known, _)| Some(*known) == found) {
+            Some((_, count)) => *count += 1,
+            None => samples.extend(found.map(|found| (found, 1))),
+        }
     }
+    if samples.is_empty() { vec![(remote_end(None), 1)] } else { samples }
 }
 
 /// Divides `count` in proportion to `weights`. Rounding can leave some connections over. They go to the positions after

@@ -122,10 +122,14 @@ struct Nat {
 }
 
 impl Nat {
-    /// A socket whose client port is 0 stands for one that conntrack has forgotten.
+    /// If an address has several entries, the port of the client selects one.
     fn find(&self, socket: SocketAddresses) -> Option<AddressTranslation> {
-        let found = self.entries.iter().find(|(remote, _)| *remote == socket.remote);
-        found.filter(|_| socket != socket.without_client_port()).map(|(_, translation)| *translation)
+        let (client_port, is_meant): (_, &dyn Fn(SocketAddr) -> bool) = match socket.direction {
+            Direction::Outgoing => (socket.local.port(), &|remote| remote == socket.remote),
+            Direction::Incoming => (socket.remote.port(), &|remote| remote.ip() == socket.remote.ip()),
+        };
+        let entries = Vec::from_iter(self.entries.iter().filter(|(remote, _)| is_meant(*remote)));
+        Some(entries[usize::from(client_port).checked_rem(entries.len())?].1)
     }
 }
 
@@ -137,13 +141,6 @@ impl TranslationLookup for Nat {
 
     fn dumped(&self, socket: SocketAddresses) -> Option<AddressTranslation> {
         self.find(socket).filter(|_| !self.is_dump_old)
-    }
-
-    fn dumped_for_any_port(&self, socket: SocketAddresses) -> Vec<(AddressTranslation, u32)> {
-        let is_alike =
-            |remote| SocketAddresses { remote, ..socket }.without_client_port() == socket.without_client_port();
-        let alike = self.entries.iter().filter(|(remote, _)| is_alike(*remote) && !self.is_dump_old);
-        alike.map(|(_, translation)| (translation.without_client_port(), 1)).collect()
     }
 }
 
@@ -314,7 +311,7 @@ fn ended(netns: Netns, pids: &[u32], text: &str, count: u64) -> EndedConnections
         remote: remote.ip(),
         port: if direction == Direction::Outgoing { remote.port() } else { local.port() },
         client_port,
-        last_client_port: client_port,
+        last_client_ports: vec![client_port],
         totals: TrafficTotals { count, sent: 100 * count, received: 1000 * count, ..TrafficTotals::default() },
         rtt_micros: 50,
     }
@@ -786,37 +783,33 @@ fn a_translated_connection_has_the_real_addresses_of_both_ends() {
 }
 
 #[test]
-fn ended_connections_of_one_of_several_clients_make_no_flow() {
-    let reports = || vec![ended(WEB, &[8], "172.17.0.2:80 < 172.17.0.1:0", 1)];
-    let real = AddressTranslation { source: at("172.17.0.9:0"), destination: at("10.0.0.1:8080") };
-    let other_client = AddressTranslation { source: at("172.17.0.8:0"), ..real };
-    let other_name = AddressTranslation { destination: at("10.0.0.2:8080"), ..real };
-    let cases: [(&[AddressTranslation], &str); 4] = [
-        (&[], "8.80/from/172.17.0.1/80 0/1"),
-        (&[real], "8.80/from/172.17.0.9/80 0/1 via 10.0.0.1:8080"),
-        (&[real, other_client], ""),
-        (&[real, other_name], "8.80/from/172.17.0.9/80 0/1 via 10.0.0.1:8080"),
-    ];
-    for (translations, want) in cases {
-        let mut world = World::new(EndSource::Ebpf);
-        world.nat.entries = translations.iter().map(|translation| (at("172.17.0.1:555"), *translation)).collect();
-        world.round(0.0, &[], reports());
-        world.expect(want);
+fn ended_connections_are_divided_among_the_clients_behind_one_address() {
+    let mut world = World::new(EndSource::Ebpf);
+    for client in ["172.17.0.8:555", "172.17.0.9:555"] {
+        let real = AddressTranslation { source: at(client), destination: at("10.0.0.1:8080") };
+        world.nat.entries.push((at("172.17.0.1:555"), real));
     }
+    let sum = ended(WEB, &[8], "172.17.0.2:80 < 172.17.0.1:0", 3);
+    world.round(0.0, &[], vec![EndedConnections { last_client_ports: vec![4000, 4001, 4002], ..sum }]);
+    world.expect(
+        "8.80/from/172.17.0.8/80 0/2 via 10.0.0.1:8080
+         8.80/from/172.17.0.9/80 0/1 via 10.0.0.1:8080",
+    );
 }
 
 #[test]
 fn ended_connections_to_a_balanced_address_are_divided_among_its_servers() {
     let mut world = World::new(EndSource::Ebpf);
     for server in ["172.17.0.3:8000", "172.17.0.4:8000"] {
-        world
-            .nat
-            .entries
-            .push((at("10.96.0.1:80"), AddressTranslation { source: at("172.17.0.2:0"), destination: at(server) }));
+        let real = AddressTranslation { source: at("172.17.0.2:0"), destination: at(server) };
+        world.nat.entries.push((at("10.96.0.1:80"), real));
     }
-    let reports = |count| vec![ended(WEB, &[7], "172.17.0.2:0 > 10.96.0.1:80", count)];
-    world.round(0.0, &[], reports(7));
-    world.round(1.0, &[], reports(1));
+    let reports = |count| {
+        let sum = ended(WEB, &[7], "172.17.0.2:0 > 10.96.0.1:80", count);
+        vec![EndedConnections { last_client_ports: vec![4000, 4001], ..sum }]
+    };
+    world.round(0.0, &[], reports(5));
+    world.round(1.0, &[], reports(3));
     world.round(2.0, &[], reports(2));
     world.expect(
         "7.70/to/172.17.0.3/8000 0/5 via 10.96.0.1:80

@@ -44,7 +44,7 @@ pub struct EventBudget {
 }
 
 impl EventBudget {
-    /// A budget that grows with the number of cores of this machine.
+    /// A budget that grows with the number of cores that the peer may use.
     #[must_use]
     pub fn new(events: KernelEvents, now: Instant) -> Self {
         Self::for_cores(events, std::thread::available_parallelism().map_or(1, NonZero::get) as u64, now)

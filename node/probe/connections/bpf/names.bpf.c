@@ -3,7 +3,7 @@
  * Copies the DNS messages of this machine into a ring buffer, each with the network namespace of its socket:
  *
  *   - the queries that a socket sends, also to Docker's embedded resolver;
- *   - everything that such a socket receives. Address translation can change the port of a response, so the port does not show one;
+ *   - the responses that such a socket receives, from any port, because address translation can change it;
  *   - the queries that a server of the host gets from others, because it may pass them on as its own.
  *
  * Both programs run for each packet of each socket, and could drop it. So `observe` returns nothing, and they always return ALLOW.
@@ -69,22 +69,31 @@ INLINE int submit(struct __sk_buff *skb, const struct message *message, u32 offs
 	return 1;
 }
 
+/* Whether a message begins like a standard query, or like its response: with the opcode 0 and one question (RFC 1035, 4.1.1). */
+INLINE int is_dns(struct __sk_buff *skb, u32 offset)
+{
+	u8 header[6];
+
+	return !bpf_skb_load_bytes(skb, offset, header, sizeof(header)) && !(header[2] & 0x78) && header[4] == 0 && header[5] == 1;
+}
+
 /* Copies the payload, which begins at `offset`. Responses over UDP usually have at most 1,232 bytes. */
 INLINE void copy_payload(struct __sk_buff *skb, struct bpf_sock *sk, u32 offset, u8 is_tcp, u8 is_egress)
 {
-	if (skb->len <= offset)
+	/* Over TCP, a message follows its length. */
+	if (skb->len <= offset || !is_dns(skb, is_tcp ? offset + 2 : offset))
 		return;
 	u32 length = skb->len - offset, zero = 0;
 	struct message message = {
 		.netns = netns_of(sk),
-		.length = length < 4096 ? length : 4096,
+		.length = length < 2048 ? length : 2048,
 		.port = FIELD(sk->src_port),
 		.is_tcp = is_tcp,
 		.is_egress = is_egress,
 	};
 	int has_room = length <= 128 ? submit(skb, &message, offset, 128) :
 		       length <= 512 ? submit(skb, &message, offset, 512) :
-				       submit(skb, &message, offset, 4096);
+				       submit(skb, &message, offset, 2048);
 	u64 *count = has_room ? 0 : bpf_map_lookup_elem(&dropped, &zero);
 
 	if (count)

@@ -71,7 +71,7 @@ INLINE void observe_http2(struct __sk_buff *skb, struct connection *connection, 
 }
 #endif
 
-/* The cheap checks come first: a bare ACK, a request outside the sample and the rest of a response all leave early. */
+/* Calls of helpers are the main cost. A bare ACK needs none, and a packet that tells nothing needs two. */
 INLINE void observe_tcp(struct __sk_buff *skb, const struct headers *headers, u32 is_egress)
 {
 	struct packet packet = {};
@@ -82,21 +82,20 @@ INLINE void observe_tcp(struct __sk_buff *skb, const struct headers *headers, u3
 
 	if (!sk || sk->state == TCP_LISTEN)
 		return;
-	tcp_end *tcp = end_of_tcp(skb, sk, headers->is_v4);
 	struct connection *connection = bpf_sk_storage_get(&connections, sk, 0, BPF_SK_STORAGE_GET_F_CREATE);
 
-	if (!tcp || !connection || !is_counted(connection->protocol))
+	if (!connection || !is_counted(connection->protocol))
 		return;
-	u32 own_side = side_of(tcp);
-	u64 side = own_side ^ !is_egress;
+	int is_first = !connection->has_sent[CLIENT] && !connection->has_sent[SERVER];
 
-	if (skips(connection, &packet, side))
+	if (!is_first && tells_nothing(connection, &packet, connection->own_side ^ !is_egress))
 		return;
-	if (side == SERVER && continues_response(connection, &packet)) {
-		connection->next_seq[SERVER] += packet.length;
-		connection->small_from = 0;
+	tcp_end *tcp = end_of_tcp(skb, sk, headers->is_v4);
+
+	if (!tcp)
 		return;
-	}
+	u32 own_side = connection->own_side = side_of(tcp);
+	u64 side = own_side ^ !is_egress;
 	struct event event = { .is_sample = connection->sampling == IN_SAMPLE };
 	u64 now = bpf_ktime_get_ns();
 	int has_turns = connection->protocol != HTTP2;
@@ -104,8 +103,7 @@ INLINE void observe_tcp(struct __sk_buff *skb, const struct headers *headers, u3
 	asm volatile("" : "+r"(side));
 	side &= 1;
 	if (has_turns && packet.length) {
-		int has_missed = !connection->has_sent[CLIENT] && !connection->has_sent[SERVER] && own_side == SERVER &&
-				 has_received(tcp, sk);
+		int has_missed = is_first && own_side == SERVER && has_received(tcp, sk);
 
 		sends(skb, connection, &packet, &event, side, now, has_missed);
 	}

@@ -59,11 +59,13 @@ volatile const u32 PID_NAMESPACE = 0;
 /* Maximum number of stored processes, 144 bytes each. Above it, the process that was unused for longest is removed. */
 #define TASKS_MAX 8192
 /*
- * Maximum number of entries for ended connections between two drains, 176 bytes each while in use. A connection with a
+ * Maximum number of entries for ended connections between two drains, 200 bytes each while in use. A connection with a
  * cookie needs its own entry. All other connections of a flow share one entry. Connections without an entry are lost,
  * and `LOST_ENDED` counts them.
  */
 #define ENDED_MAX 32768
+/* Number of connections of a flow whose translation user space can look up after a drain. */
+#define CLIENT_PORTS 16
 /* Number of elements of `slots`, 8 bytes each. If two flows share a slot, they wake user space too often. */
 #define SLOTS_MAX 8192
 #define RING_BYTES 32768
@@ -122,8 +124,7 @@ struct counters {
 	u64 received;
 	u64 retransmits;
 	u64 rtt_us; /* of the last connection; 0: never measured */
-	u16 client_port; /* of the last connection, in network byte order. User space needs it to ask conntrack */
-	u16 padding[3];
+	u16 client_ports[CLIENT_PORTS]; /* of the last connections, in network byte order; 0: none */
 };
 
 enum counter {
@@ -595,13 +596,13 @@ INLINE void add_ended(struct flow *flow, struct sock *sk)
 		count(LOST_ENDED);
 		return;
 	}
+	sum->client_ports[sum->count % CLIENT_PORTS] = flow->direction == INCOMING ? remote_port : local_port;
 	__sync_fetch_and_add(&sum->count, 1);
 	__sync_fetch_and_add(&sum->sent, tcp->bytes_acked);
 	__sync_fetch_and_add(&sum->received, tcp->bytes_received);
 	__sync_fetch_and_add(&sum->retransmits, tcp->total_retrans);
 	if (tcp->srtt_us)
 		sum->rtt_us = tcp->srtt_us >> 3; /* the kernel stores eight times the value */
-	sum->client_port = flow->direction == INCOMING ? remote_port : local_port;
 	count(ENDED);
 }
 

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! a new connection ─▶ query ─────────▶ real addresses of both ends
-//! every 8 seconds ──▶ dump ──▶ table ─▶ flows without a socket; the shares of the servers behind one address
+//! every 8 seconds ──▶ dump ──▶ table ─▶ flows without a socket
 //! ```
 //!
 //! We do not subscribe to events. The kernel builds about seven for each connection while it handles the packets, so the applications

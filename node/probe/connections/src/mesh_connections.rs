@@ -102,7 +102,7 @@ mod tests {
             remote: socket.remote.ip(),
             port: if socket.direction == Incoming { socket.local.port() } else { socket.remote.port() },
             client_port: 0,
-            last_client_port: 0,
+            last_client_ports: Vec::new(),
             totals: flows::TrafficTotals::default(),
             rtt_micros: 0,
         }

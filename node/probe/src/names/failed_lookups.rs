@@ -59,11 +59,13 @@ pub(super) struct Batch<C> {
     clients: HashMap<C, HashMap<Arc<str>, Outcomes>>,
     /// Whether a pause has begun during this batch. Then the look-ups of that time lack their end, so none of them has failed.
     pub(super) is_cut: bool,
+    /// Whether the kernel has dropped messages. Then a query that seems to wait may have got its response.
+    pub(super) lacks_responses: bool,
 }
 
 impl<C> Default for Batch<C> {
     fn default() -> Self {
-        Self { clients: HashMap::new(), is_cut: false }
+        Self { clients: HashMap::new(), is_cut: false, lacks_responses: false }
     }
 }
 
@@ -159,7 +161,7 @@ impl FailedLookups {
                 self.waiting.entry(key).or_insert(now);
             }
         }
-        if batch.is_cut {
+        if batch.is_cut || batch.lacks_responses {
             self.waiting.clear();
         }
         for ((netns, name), _) in self.waiting.extract_if(|_, at| now.saturating_duration_since(*at) >= RESPONSE_WITHIN)
@@ -207,15 +209,16 @@ mod tests {
     use super::*;
 
     /// A batch consists of words. `2-db` is a negative response for `db` in namespace 2, `2+db` a positive one, and `2?db` a query.
-    /// With `|`, a pause begins. The host is 1. Only the search list of 4 is known.
+    /// With `|`, a pause begins, and with `!`, messages are dropped. The host is 1. Only the search list of 4 is known.
     fn signals(batches: &[&str]) -> String {
         let mut lookups = FailedLookups::new();
         let mut lines = Vec::new();
         let mut now = Instant::now();
         for words in batches.iter().chain(&[""]) {
             now += Duration::from_secs(2);
-            let mut batch = Batch { is_cut: words.ends_with('|'), ..Batch::default() };
-            for word in words.trim_end_matches('|').split_whitespace() {
+            let mut batch =
+                Batch { is_cut: words.ends_with('|'), lacks_responses: words.ends_with('!'), ..Batch::default() };
+            for word in words.trim_end_matches(['|', '!']).split_whitespace() {
                 let outcomes = match &word[1..2] {
                     "-" => Outcomes::failed(Failure::NoSuchName),
                     "+" => Outcomes { successes: 1, ..Outcomes::default() },
@@ -237,7 +240,7 @@ mod tests {
     #[test]
     fn only_a_look_up_without_any_address_fails_and_only_for_its_first_client() {
         let many: Vec<String> = (0..NAMES_MAX).map(|number| format!("2-n{number}")).collect();
-        let cases: [(&[&str], &str); 27] = [
+        let cases: [(&[&str], &str); 28] = [
             (&["4-api.wrong.com 4+api.good.com"], "4-api.wrong.com"),
             (&["4-db.lan 4+db.corp"], ""),
             (&["2?db", "2?db", "", "", ""], "2-db"),
@@ -261,6 +264,7 @@ mod tests {
             (&["2+db", "1+db", "1?db", "", "", "", ""], "1-db"),
             (&["1-own"], ""),
             (&["2?db", "|", "", "", "", ""], ""),
+            (&["2?db", "2-web !", "", "", "", ""], "2-web"),
             (&["2-db.lan |"], ""),
             (&["2-db.lan", "|"], ""),
             (&["2-db", "", "|", "2-web"], "2-db 2-web"),

@@ -99,6 +99,7 @@ impl LookupSignals {
         let snooped = self.config.received.0.with(|known| std::mem::take(&mut known.responses));
         let mut batch = Batch::default();
         batch.is_cut = snooped.is_cut;
+        batch.lacks_responses = snooped.lacks_responses;
         for (asker, name, outcomes) in snooped.rows() {
             let client = match asker {
                 // It belongs to another host on this kernel, or has already ended.

@@ -36,9 +36,6 @@ const GAP: Duration = Duration::from_millis(100);
 /// Packets read before other tasks get a turn.
 pub(super) const BATCH: usize = 64;
 
-/// Interval at which the kernel is asked whether it has dropped packets.
-const DROPS_EVERY: Duration = Duration::from_secs(1);
-
 /// If the socket works for this time, the backoff after its next failure is short again.
 const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(5 * 60);
 
@@ -102,7 +99,6 @@ async fn read(source: impl MessageSource, shared: &NameWorkerState) -> io::Resul
     let mut questions = OpenDnsQuestions::new();
     let start = Instant::now();
     let mut cpu_micros = TokenBucket::default();
-    let mut drops_at = start;
     loop {
         let mut ready = source.readable_mut().await?;
         let began = thread_cpu_time();
@@ -111,10 +107,7 @@ async fn read(source: impl MessageSource, shared: &NameWorkerState) -> io::Resul
             ready.clear_ready();
         }
         let now = Instant::now();
-        if now.saturating_duration_since(drops_at) >= DROPS_EVERY {
-            drops_at = now;
-            note_drops(source.get_mut(), &mut questions, shared);
-        }
+        note_drops(source.get_mut(), &mut questions, shared);
         shared.account();
         if let Some(pause) = shared.count_packets(now, other_packets) {
             return Ok(pause);
@@ -159,6 +152,7 @@ fn note_drops(source: &mut impl MessageSource, questions: &mut OpenDnsQuestions,
     if source.has_dropped() {
         let now = Instant::now();
         questions.dropped(now);
+        shared.with(|known| known.responses.lacks_responses = true);
         shared.dropped(now);
     }
 }

@@ -37,21 +37,15 @@ fn the_kernel_is_asked_once_for_each_new_connection() {
 }
 
 #[test]
-fn short_connections_lead_to_the_server_of_the_last_one_until_a_dump_has_them() {
-    let (requested, first) = to_server();
-    let second = AddressTranslation { destination: at("172.17.0.4:8000"), ..first };
-    let cases = [
-        // columns: whether the dump is old, the number of connections, the expected flows
-        (true, 4, "7.70/to/172.17.0.3/8000 0/4 via 10.9.9.9:80"),
-        (false, 4, "7.70/to/172.17.0.3/8000 0/2 via 10.9.9.9:80\n7.70/to/172.17.0.4/8000 0/2 via 10.9.9.9:80"),
-        (false, 1, "7.70/to/172.17.0.3/8000 0/1 via 10.9.9.9:80"),
-    ];
-    for (is_dump_old, count, want) in cases {
+fn short_connections_need_several_queries_only_if_their_remote_address_is_translated() {
+    let (requested, balanced) = to_server();
+    let masqueraded = AddressTranslation { source: at("10.0.0.1:4000"), destination: requested };
+    for (entries, want) in [(vec![], 1), (vec![(requested, masqueraded)], 1), (vec![(requested, balanced)], 3)] {
         let mut world = World::new(EndSource::Ebpf);
-        world.nat = Nat { entries: vec![(requested, first), (requested, second)], is_dump_old, ..Nat::default() };
-        let sum = ended(WEB, &[7], "172.17.0.2:0 > 10.9.9.9:80", count);
-        world.round(0.0, &[], vec![EndedConnections { last_client_port: 4000, ..sum }]);
-        world.expect(want);
+        world.nat.entries = entries;
+        let sum = ended(WEB, &[7], "172.17.0.2:0 > 10.9.9.9:80", 50);
+        world.round(0.0, &[], vec![EndedConnections { last_client_ports: vec![4000, 4001, 4002], ..sum }]);
+        assert_eq!(world.nat.queries.get(), want);
     }
 }
 

@@ -50,8 +50,8 @@ INLINE int exceeds(struct allowance *allowance, u16 round, u16 limit)
 	return 0;
 }
 
-/* Decides how the next request of a connection counts. */
-INLINE u8 sampling_of_next(struct allowance *of_connection)
+/* Decides how the next request of a connection counts. `random` is the state of its generator, at first 0. */
+INLINE u8 sampling_of_next(struct allowance *of_connection, u32 *random)
 {
 	u32 zero = 0;
 	u32 *round = bpf_map_lookup_elem(&rounds, &zero);
@@ -63,5 +63,7 @@ INLINE u8 sampling_of_next(struct allowance *of_connection)
 
 	if (!exceeds(of_cpu, *round, EXACT_PER_CPU) || !is_connection_busy)
 		return EXACT;
-	return bpf_get_prandom_u32() % SAMPLE_WEIGHT ? SKIPPED : IN_SAMPLE;
+	/* A linear congruential generator (Numerical Recipes) saves the call of a helper. Only its high bits are random. */
+	*random = (*random ?: bpf_get_prandom_u32()) * 1664525 + 1013904223;
+	return *random <= ~0U / SAMPLE_WEIGHT ? IN_SAMPLE : SKIPPED;
 }

@@ -17,6 +17,8 @@ struct connection {
 	u32 request_ack; /* the response begins here */
 	u32 owner;       /* its number in `waiting` */
 	struct allowance allowance;
+	u32 random;
+	u8 own_side;
 	u8 sampling;        /* of the current request */
 	u8 has_client_sent; /* since the last data of the server */
 	u8 has_sent[2];
@@ -173,10 +175,16 @@ INLINE int skips(struct connection *connection, const struct packet *packet, u32
 		int is_idle = connection->turn == NONE && connection->protocol != HTTP2;
 
 		if (side == CLIENT && !connection->has_client_sent && is_idle)
-			connection->sampling = sampling_of_next(&connection->allowance);
+			connection->sampling = sampling_of_next(&connection->allowance, &connection->random);
 		connection->has_client_sent = side == CLIENT;
 	}
-	if (connection->sampling != SKIPPED)
+	return connection->sampling == SKIPPED;
+}
+
+/* Whether a packet needs no further look. Its side is known from an earlier one. */
+INLINE int tells_nothing(struct connection *connection, const struct packet *packet, u32 side)
+{
+	if (!skips(connection, packet, side) && !(side == SERVER && continues_response(connection, packet)))
 		return 0;
 	if (packet->length && side == CLIENT)
 		connection->next_seq[CLIENT] = packet->seq + packet->length;

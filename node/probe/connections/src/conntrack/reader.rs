@@ -17,8 +17,8 @@ use crate::netlink::{DumpExtent, NetlinkError, NetlinkSocket, write_attribute};
 /// Returns the entries [of interest](ConntrackEntry::is_of_interest), at most `limit`. An entry that moves in the table during the
 /// dump can appear twice.
 ///
-/// On a busy host, most entries belong to closed TCP connections. They may fill only half of the list, because a sample of them
-/// shows how the connections are shared among servers.
+/// On a busy host, most entries belong to closed TCP connections. They matter only if the host forwards them, so they may fill only
+/// half of the list.
 ///
 /// # Errors
 /// [`NetlinkError`].

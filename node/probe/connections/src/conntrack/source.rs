@@ -12,27 +12,25 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use topology::model::fact::{SourceMode, SourceState, SourceStatus};
 
-use super::snapshot::TRANSLATIONS_MAX;
 use super::{ConntrackSnapshot, ENTRIES_MAX, NamespaceConntrack, balancers};
 use crate::netlink::NetlinkError;
 use crate::netns::run_in_netns_file;
 
-/// Conntrack keeps a connection for at least ten seconds after its end, so each one is in a dump. The budget is enough for about
-/// 100,000 entries.
+/// The interval is below [`CLOSED_KEPT`]. It grows if a dump takes more than 160 ms.
 const SCHEDULE: ProbeSchedule =
     ProbeSchedule { name: SourceId::Conntrack, other_sources: &[], base: Duration::from_secs(8), budget: 0.02 };
 
-/// Conntrack keeps a short UDP flow for this time (`nf_conntrack_udp_timeout`).
-const UDP_TIMEOUT: Duration = Duration::from_secs(30);
+/// Conntrack keeps a connection for at least this time after its end (`nf_conntrack_tcp_timeout_close`), and a UDP flow for 30 s.
+const CLOSED_KEPT: Duration = Duration::from_secs(10);
 
-/// Maximum number of balancers. Each one needs a dump, and a query for each new connection.
+/// Maximum number of balancers. Each one needs a dump.
 const BALANCERS_MAX: usize = 64;
 
 /// Explains what is missing on the map without conntrack.
 pub const MISSING_WITHOUT_CONNTRACK: &str = "connections through published ports, services and masquerades can lead to the \
                                              wrong place or be missing, and UDP is visible only from connected sockets";
 
-/// The result of the last round. `None` before the first one. After a failure, it has no translations.
+/// The result of the last round. `None` before the first one. After two failures in a row, it has no translations.
 pub type LatestSnapshot = Option<Arc<ConntrackSnapshot>>;
 
 /// Why conntrack cannot be read.
@@ -61,10 +59,17 @@ pub fn spawn(
         let snapshots = snapshots.clone();
         let waiting = waiting.clone();
         let mut previous_at = None;
+        let mut had_failed = false;
         move |now: ClockReading| {
             let previous_at: Instant = previous_at.replace(now.clock).unwrap_or(now.clock);
             let (snapshot, report) = round(&proc_root, now.clock.saturating_duration_since(previous_at));
-            if snapshots.send_replace(Some(Arc::new(snapshot))).is_none() {
+            let has_failed = report.status.state == SourceState::Off;
+            let is_first = snapshots.borrow().is_none();
+            // After a single failure, the previous snapshot still answers queries.
+            if std::mem::replace(&mut had_failed, has_failed) || !has_failed || is_first {
+                snapshots.send_replace(Some(Arc::new(snapshot)));
+            }
+            if is_first {
                 waiting.trigger_early_round();
             }
             report
@@ -94,21 +99,16 @@ fn read(proc_root: &Path, balancers: &mut Balancers) -> Result<ConntrackSnapshot
         return Err(ConntrackError::Absent);
     }
     let balanced = balancers.read();
-    Ok(ConntrackSnapshot::new(NamespaceConntrack::read()?, balanced))
+    Ok(ConntrackSnapshot::new(NamespaceConntrack::read(ENTRIES_MAX)?, balanced))
 }
 
 fn limits_reached(snapshot: &ConntrackSnapshot, interval: Duration) -> impl Iterator<Item = String> + use<> {
     let too_many = snapshot.is_truncated().then(|| {
         format!("too many connections are tracked: at most {ENTRIES_MAX} are read, so UDP flows and forwarded connections can be missing")
     });
-    let too_slow = (interval > UDP_TIMEOUT)
-        .then(|| "the table of connections is too large to be read often: short UDP flows can be missing".to_owned());
-    let too_many_servers = snapshot.has_omitted_servers.then(|| {
-        format!(
-            "an address leads to too many servers: short connections count only for the {TRANSLATIONS_MAX} most used"
-        )
-    });
-    [too_many, too_slow, too_many_servers].into_iter().flatten()
+    let too_slow = (interval > CLOSED_KEPT)
+        .then(|| "the table of connections is too large to be read often: UDP edges appear late, and short forwarded connections can be missing".to_owned());
+    too_many.into_iter().chain(too_slow)
 }
 
 /// What a round has spent on the balancers of Swarm, and why some are missing.
@@ -125,15 +125,20 @@ impl Balancers {
             self.problem = Some(format!("only {BALANCERS_MAX} load balancers of Swarm are read"));
         }
         let mut all = Vec::new();
+        let mut room = ENTRIES_MAX;
         for (netns, path) in mounts.into_iter().take(BALANCERS_MAX) {
-            let entered =
-                run_in_netns_file(netns, File::open(path), || (NamespaceConntrack::read(), thread_cpu_time()));
+            let entered = run_in_netns_file(netns, File::open(path), || {
+                (NamespaceConntrack::read_balancer(room), thread_cpu_time())
+            });
             let read = entered.map_err(|problem| problem.to_string()).and_then(|(read, cpu_time)| {
                 self.cpu_time += cpu_time;
                 read.map_err(|error| error.to_string())
             });
             match read {
-                Ok(balancer) => all.push(balancer),
+                Ok(balancer) => {
+                    room -= balancer.table.entries().len();
+                    all.push(balancer);
+                }
                 Err(reason) => self.problem = Some(format!("cannot read a load balancer of Swarm: {reason}")),
             }
         }

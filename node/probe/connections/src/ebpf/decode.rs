@@ -17,7 +17,7 @@ pub(super) type TaskBytes = [u8; 64];
 /// `struct flow`.
 pub(super) type FlowBytes = [u8; 72];
 /// `struct counters`.
-pub(super) type CountersBytes = [u8; 48];
+pub(super) type CountersBytes = [u8; 72];
 /// `struct holder`.
 pub(super) type HolderBytes = [u8; 32];
 /// `struct client`.
@@ -86,6 +86,7 @@ pub(super) fn ended(flow: &FlowBytes, counters: &CountersBytes, task: Option<Arc
         Direction::Outgoing => (local_port, remote_port),
     };
     let number = |index: usize| u64::from_ne_bytes(at(counters, index * 8));
+    let last_ports = counters[40..].as_chunks().0.iter().map(|port| u16::from_be_bytes(*port));
     EndedConnections {
         netns: Netns(u32::from_ne_bytes(at(flow, 48)).into()),
         cookie: SocketCookie::new(u64::from_ne_bytes(at(flow, 64))),
@@ -96,7 +97,7 @@ pub(super) fn ended(flow: &FlowBytes, counters: &CountersBytes, task: Option<Arc
         remote: address(at(flow, 32)),
         port,
         client_port,
-        last_client_port: u16::from_be_bytes(at(counters, 40)),
+        last_client_ports: last_ports.filter(|port| *port != 0).collect(),
         totals: TrafficTotals {
             count: number(0),
             sent: number(1),
@@ -212,10 +213,10 @@ mod tests {
     }
 
     fn counters(numbers: [u64; 5]) -> CountersBytes {
-        [&numbers.map(u64::to_ne_bytes).concat()[..], &4000_u16.to_be_bytes(), &[0; 6]]
+        [&numbers.map(u64::to_ne_bytes).concat()[..], &4000_u16.to_be_bytes(), &[0; 30]]
             .concat()
             .try_into()
-            .expect("48 bytes")
+            .expect("72 bytes")
     }
 
     #[test]
@@ -246,7 +247,7 @@ mod tests {
                 remote: remote.parse().expect("an address"),
                 port,
                 client_port: if ports.0 == port { ports.1 } else { ports.0 },
-                last_client_port: 4000,
+                last_client_ports: vec![4000],
                 totals: TrafficTotals { count: 1, sent: 2, received: 3, counters: Counters { retransmits: u64::MAX } },
                 rtt_micros: 150,
             };

@@ -19,7 +19,7 @@ const OBJECT: &[u8] = aya::include_bytes_aligned!(concat!(env!("OUT_DIR"), "/nam
 /// Size of `struct message`.
 const HEADER_BYTES: usize = 12;
 
-/// A datagram or a segment that a socket has sent or received. Anybody can send anything, so it need not contain DNS.
+/// A datagram or a segment that a socket has sent or received. Only its first bytes are known to look like DNS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TappedPayload<'a> {
     /// The network namespace of the socket.
@@ -30,7 +30,7 @@ pub struct TappedPayload<'a> {
     pub is_tcp: bool,
     /// Whether the socket has sent it.
     pub is_sent: bool,
-    /// The first 4,096 bytes of the payload.
+    /// The first 2,048 bytes of the payload.
     pub bytes: &'a [u8],
 }
 

@@ -76,7 +76,12 @@ impl DestroyedSocketSource {
         classifiers: &NetnsClassifiers,
         updates: &mut Vec<ProbeUpdate>,
     ) -> (Vec<EndedConnections>, Duration) {
-        if !is_needed || self.budget.pause(now).is_some() {
+        if is_needed && self.budget.pause(now).is_some() {
+            // The source stays active. Otherwise scans would count the closed sockets that it has already reported.
+            self.feed = None;
+            return (Vec::new(), Duration::ZERO);
+        }
+        if !is_needed {
             self.feed = None;
             self.health = None;
             return (Vec::new(), Duration::ZERO);
@@ -114,7 +119,7 @@ fn ended(connection: &DestroyedConnection, known: Option<Direction>) -> EndedCon
         remote: remote.ip(),
         port: service.port(),
         client_port: client.port(),
-        last_client_port: client.port(),
+        last_client_ports: vec![client.port()],
         totals: TrafficTotals::of_one(counters),
         rtt_micros: counters.rtt_micros,
     }

@@ -68,7 +68,10 @@ fn dump(world: &TestNetwork, limit: usize) -> (Vec<ConntrackEntry>, DumpExtent) 
 }
 
 fn snapshot(world: &TestNetwork) -> ConntrackSnapshot {
-    ConntrackSnapshot::new(world.gateway.run(NamespaceConntrack::read).expect("root may read conntrack"), Vec::new())
+    ConntrackSnapshot::new(
+        world.gateway.run(|| NamespaceConntrack::read(ENTRIES_MAX)).expect("root may read conntrack"),
+        Vec::new(),
+    )
 }
 
 fn socket(protocol: Protocol, direction: Direction, local: &str, remote: &str) -> SocketAddresses {
@@ -161,4 +164,17 @@ fn a_query_searches_the_zones_in_which_the_last_dump_had_translations() {
     let _later = world.connect(&world.server, 40002, "10.41.0.2:81", "10.41.0.2:81");
     let found = snapshot.ask(socket(Protocol::Tcp, Direction::Outgoing, "10.40.0.2:40002", "10.41.0.2:81"));
     assert_eq!(found.map(|translation| translation.source), Some(addr("10.41.0.1:40002")));
+}
+
+#[test]
+#[ignore = "needs root: run `make unit-as-root`"]
+fn a_balancer_is_asked_about_the_addresses_of_its_networks() {
+    let world = TestNetwork::new();
+    let balancer =
+        world.gateway.run(|| NamespaceConntrack::read_balancer(ENTRIES_MAX)).expect("root may read conntrack");
+    let host = world.client.run(|| NamespaceConntrack::read(ENTRIES_MAX)).expect("root may read conntrack");
+    let snapshot = ConntrackSnapshot::new(host, vec![balancer]);
+    let _kept = world.connect(&world.server, 40001, "10.40.0.1:8080", "10.41.0.2:80");
+    let found = snapshot.ask(socket(Protocol::Tcp, Direction::Outgoing, "10.40.0.2:40001", "10.40.0.1:8080"));
+    assert_eq!(found.map(|translation| translation.destination), Some(addr("10.41.0.2:80")));
 }

@@ -11,17 +11,21 @@ use topology::Netns;
 
 use super::conntrack::world::{TestNetwork, nft};
 
+/// The beginning of a message with one question.
+const HEADER: &str = "id\0\0\0\x01";
+
 fn load(host: Netns) -> DnsTap {
     let root = root_cgroup(Path::new("/proc")).expect("cgroup v2");
     DnsTap::load(&root, host).expect("these tests load BPF programs: run them as root, built with clang")
 }
 
-/// The payloads of a namespace, each after `>` if it was sent, or after `<`.
+/// The payloads of a namespace without their headers, each after `>` if it was sent, or after `<`.
 fn copied(tap: &mut DnsTap, netns: Netns) -> Vec<String> {
     let next = || {
         tap.next_with(|payload| {
             let arrow = if payload.is_sent { '>' } else { '<' };
-            (payload.netns == netns).then(|| format!("{arrow}{}", String::from_utf8_lossy(payload.bytes)))
+            (payload.netns == netns)
+                .then(|| format!("{arrow}{}", String::from_utf8_lossy(payload.bytes).replace(HEADER, "")))
         })
     };
     std::iter::from_fn(next).flatten().collect()
@@ -30,10 +34,12 @@ fn copied(tap: &mut DnsTap, netns: Netns) -> Vec<String> {
 /// Sends a query from a new socket to the address `named`, where `server` gets it and responds.
 fn exchange(server: &UdpSocket, named: &str, query: &str, response: &str) {
     let client = UdpSocket::bind("[::]:0").expect("a port");
-    client.send_to(query.as_bytes(), named).expect("a route");
+    client.send_to(format!("{HEADER}{query}").as_bytes(), named).expect("a route");
     let (_, from) = server.recv_from(&mut [0]).expect("the query");
-    server.send_to(response.as_bytes(), from).expect("a route");
-    client.recv(&mut [0]).expect("the response");
+    for datagram in ["the payload of a tunnel", &format!("{HEADER}{response}")] {
+        server.send_to(datagram.as_bytes(), from).expect("a route");
+        client.recv(&mut [0]).expect("the response");
+    }
 }
 
 #[test]
@@ -55,9 +61,9 @@ fn the_messages_of_clients_are_copied_once_and_nothing_else() {
     ];
     for (real, named, is_dns) in cases {
         let server = UdpSocket::bind(real).expect("a port");
-        for bytes in [1, 128, 129, 512, 513, 4096, 5000] {
-            exchange(&server, named, "query", &"r".repeat(bytes));
-            let messages = [">query".to_owned(), format!("<{}", "r".repeat(bytes.min(4096)))];
+        for bytes in [7, 128, 129, 512, 513, 2048, 5000] {
+            exchange(&server, named, "query", &"r".repeat(bytes - HEADER.len()));
+            let messages = [">query".to_owned(), format!("<{}", "r".repeat(bytes.min(2048) - HEADER.len()))];
             assert_eq!(copied(&mut tap, netns), if is_dns { &messages[..] } else { &[] }, "{named}, {bytes} bytes");
         }
     }
@@ -65,13 +71,19 @@ fn the_messages_of_clients_are_copied_once_and_nothing_else() {
         let listener = TcpListener::bind(address).expect("a port");
         let mut client = TcpStream::connect(address).expect("a connection");
         let (mut server, _) = listener.accept().expect("a client");
-        client.write_all(b"q").and_then(|()| server.read_exact(&mut [0])).expect("the query");
-        server.write_all(b"r").and_then(|()| client.read_exact(&mut [0])).expect("the response");
+        client
+            .write_all(format!("qq{HEADER}").as_bytes())
+            .and_then(|()| server.read_exact(&mut [0; 8]))
+            .expect("the query");
+        server
+            .write_all(format!("rr{HEADER}").as_bytes())
+            .and_then(|()| client.read_exact(&mut [0; 8]))
+            .expect("the response");
         let mut messages = copied(&mut tap, netns);
         // A busy machine may send a segment twice.
         messages.sort();
         messages.dedup();
-        assert_eq!(messages.concat(), if address.ends_with(":53") { "<r>q" } else { "" }, "{address}");
+        assert_eq!(messages.concat(), if address.ends_with(":53") { "<rr>qq" } else { "" }, "{address}");
     }
 }
 

@@ -259,6 +259,17 @@ fn a_busy_connection_is_sampled_and_a_quiet_one_is_counted_exactly() {
 
 #[test]
 #[ignore = "needs root: run `make unit-as-root`"]
+fn a_websocket_whose_upgrade_was_missed_has_no_requests() {
+    let (mut counter, netns) = start();
+    let listener = TcpListener::bind("127.0.0.1:80").expect("a port");
+    let ends = connect(&listener, (Ipv4Addr::LOCALHOST, 80).into());
+    talk(&ends, &[GET, OK, b">\x81\x81maskx", b">MASKED", OK]);
+    let rows = counter.take_rows().into_iter().filter(|row| row.key.netns == netns);
+    assert_eq!(rows.map(|row| row.counts.responses).sum::<u32>(), 2, "one at each end");
+}
+
+#[test]
+#[ignore = "needs root: run `make unit-as-root`"]
 fn dns_responses_are_paired_with_their_queries() {
     check_dns(start());
 }
