@@ -133,8 +133,6 @@ pub enum Signal {
     /// The serials of the outgoing flows on which at least as many connections have ended in the last 15 seconds as are open.
     /// Repeated in each round.
     ShortConnections(Vec<u32>),
-    /// Requests were not counted in the last two seconds, to save CPU time.
-    RequestsPaused,
     /// A signal such as `SIGSTOP` has stopped this process, which listens or is the first one of its container. A probe repeats this
     /// at least every 5 seconds.
     Frozen(ProcessId),

@@ -14,7 +14,7 @@ use topology::model::fact::{Anomaly, Direction, Protocol, SymptomEndpoint, Sympt
 use topology::model::signal::Signal;
 
 use super::dependencies::Dependencies;
-use super::exchanges::Exchanges;
+use super::exchanges::Exchange;
 use super::round::{Observation, PAST_KEPT, RECENT, Round, STABLE, Topic};
 use crate::Moment;
 use crate::closeness::{TOGETHER_MS, is_within};
@@ -38,9 +38,6 @@ pub(super) struct Anomalies {
     clients: BTreeMap<String, Client>,
     #[serde(skip)]
     slot_began_at: Duration,
-    /// Whether the probe has not counted all requests of this slot.
-    #[serde(skip)]
-    has_pause: bool,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -110,16 +107,15 @@ impl Anomalies {
         &mut self,
         round: Round<'_>,
         signals: &[Signal],
-        exchanges: &Exchanges<'_>,
+        exchanges: &[Exchange<'_>],
         dependencies: &Dependencies,
     ) -> Vec<Observation> {
         self.take_connections(round, signals, dependencies);
         self.take_requests(exchanges);
         if round.now.uptime - self.slot_began_at >= round.timing.burst {
             self.slot_began_at = round.now.uptime;
-            let has_pause = std::mem::take(&mut self.has_pause);
             let kept = if self.is_full() { RECENT } else { PAST_KEPT };
-            self.clients.values_mut().for_each(|client| client.end_slot(round, has_pause, kept));
+            self.clients.values_mut().for_each(|client| client.end_slot(round, kept));
             self.clients.retain(|_, client| !client.routes.is_empty());
         }
         self.clients.values().flat_map(|client| client.observations(round.now)).collect()
@@ -164,9 +160,8 @@ impl Anomalies {
         }
     }
 
-    fn take_requests(&mut self, exchanges: &Exchanges<'_>) {
-        self.has_pause |= exchanges.has_pause;
-        for exchange in exchanges.all.iter().filter(|exchange| !exchange.is_internal()) {
+    fn take_requests(&mut self, exchanges: &[Exchange<'_>]) {
+        for exchange in exchanges.iter().filter(|exchange| !exchange.is_internal()) {
             let Some(client) = self.clients.get_mut(&exchange.own.name) else { continue };
             if exchange.direction == Direction::Incoming {
                 client.is_called |= exchange.counts.requests() > 0;
@@ -195,7 +190,7 @@ impl Client {
     }
 
     /// Forgets the routes that have had no traffic for the time `kept`.
-    fn end_slot(&mut self, round: Round<'_>, has_pause: bool, kept: Duration) {
+    fn end_slot(&mut self, round: Round<'_>, kept: Duration) {
         let now = round.now.at;
         self.called_slots = self.called_slots.saturating_add(self.is_called.into());
         let is_called = std::mem::take(&mut self.is_called) || self.called_slots < HITS_MIN;
@@ -205,7 +200,7 @@ impl Client {
                 (true, false) => route.has_succeeded = false,
                 (false, _) => {}
             }
-            route.traffic.end_slot(is_called && !has_pause, now);
+            route.traffic.end_slot(is_called, now);
             route.lasting_connection.is_hit = !std::mem::take(&mut route.was_interrupted);
             route.lasting_connection.end_slot(std::mem::take(&mut route.is_open), now);
         }

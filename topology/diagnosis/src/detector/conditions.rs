@@ -170,8 +170,7 @@ impl Conditions {
             | Signal::Stalled { .. }
             | Signal::Segments { .. }
             | Signal::Requests { .. }
-            | Signal::ShortConnections(_)
-            | Signal::RequestsPaused => None,
+            | Signal::ShortConnections(_) => None,
         }
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use topology::cluster::resolve::Edge;
 use topology::model::fact::{Dependency, Direction, Flow, SymptomEndpoint, Traffic, Visibility, WorkloadReport};
 
-use super::exchanges::{Exchange, Exchanges};
+use super::exchanges::Exchange;
 use super::round::{REGULAR, Reports, Round};
 use crate::{Moment, endpoint};
 
@@ -61,13 +61,6 @@ struct Activity {
     is_end_unexplained: bool,
 }
 
-struct RoundState {
-    /// Whether the probe has not counted, so that silence means nothing.
-    has_pause: bool,
-    /// Whether no host has a symptom.
-    is_all_well: bool,
-}
-
 #[derive(Debug, Default)]
 pub(super) struct Dependencies {
     /// By the name of the workload.
@@ -88,10 +81,9 @@ impl Dependencies {
         }
     }
 
-    pub(super) fn follow(&mut self, round: Round<'_>, exchanges: &Exchanges<'_>) {
+    pub(super) fn follow(&mut self, round: Round<'_>, exchanges: &[Exchange<'_>]) {
         let now = round.now;
         let is_all_well = round.cluster.hosts().all(|(_, host)| host.graph.symptoms.is_empty() && host.life.is_live());
-        let state = RoundState { has_pause: exchanges.has_pause, is_all_well };
         if self.open.0 != round.version {
             let flows = round.host.flows_with_edges().filter(|(flow, _)| flow.open);
             let open = flows.filter_map(|(flow, edge)| self.take_edge(round, flow, edge?)).collect();
@@ -102,13 +94,13 @@ impl Dependencies {
                 link.take_open(now);
             }
         }
-        exchanges.all.iter().for_each(|exchange| self.take_exchange(exchange, now));
+        exchanges.iter().for_each(|exchange| self.take_exchange(exchange, now));
 
         for links in self.workloads.values_mut() {
             links.servers.retain(|_, link| link.is_kept(now.uptime));
             let activities = links.servers.values_mut().map(|link| &mut link.activity);
             for activity in activities.chain(links.outside_clients.values_mut()) {
-                activity.end_round(now, &state);
+                activity.end_round(now, is_all_well);
             }
             links.outside_clients.retain(|_, activity| activity.silence(now) < DEPENDENCY_KEPT);
         }
@@ -260,12 +252,11 @@ impl Activity {
         self.last = Some(now);
     }
 
-    fn end_round(&mut self, now: Moment, round: &RoundState) {
-        self.is_end_unexplained &= round.is_all_well;
+    /// `is_all_well`: no host has a symptom.
+    fn end_round(&mut self, now: Moment, is_all_well: bool) {
+        self.is_end_unexplained &= is_all_well;
         let Some(last) = self.last.filter(|_| self.traffic == Traffic::Steady) else { return };
-        if round.has_pause {
-            self.last = Some(now);
-        } else if self.silence(now) >= ENDED_AFTER {
+        if self.silence(now) >= ENDED_AFTER {
             self.traffic = Traffic::Ended(last.at);
             self.is_end_unexplained = true;
         }

@@ -10,14 +10,6 @@ use topology::model::signal::Signal;
 use super::round::Round;
 use crate::endpoint;
 
-/// The requests of one round.
-#[derive(Debug, Default)]
-pub(super) struct Exchanges<'a> {
-    pub(super) all: Vec<Exchange<'a>>,
-    /// Whether the probe has not counted for a moment, to save CPU time.
-    pub(super) has_pause: bool,
-}
-
 /// The requests of one round between a workload of this host and one other end.
 #[derive(Debug)]
 pub(super) struct Exchange<'a> {
@@ -42,15 +34,12 @@ impl Exchange<'_> {
 }
 
 /// Leaves out the requests of monitors and of the infrastructure.
-pub(super) fn of_round<'a>(round: Round<'_>, signals: &'a [Signal]) -> Exchanges<'a> {
+pub(super) fn of_round<'a>(round: Round<'_>, signals: &'a [Signal]) -> Vec<Exchange<'a>> {
     if signals.is_empty() {
-        return Exchanges::default();
+        return Vec::new();
     }
     let edges: HashMap<u32, &Edge> = round.host.edges.values().map(|edge| (edge.serial, edge)).collect();
-    Exchanges {
-        all: signals.iter().filter_map(|signal| exchange(round, &edges, signal)).collect(),
-        has_pause: signals.contains(&Signal::RequestsPaused),
-    }
+    signals.iter().filter_map(|signal| exchange(round, &edges, signal)).collect()
 }
 
 fn exchange<'a>(round: Round<'_>, edges: &HashMap<u32, &Edge>, signal: &'a Signal) -> Option<Exchange<'a>> {

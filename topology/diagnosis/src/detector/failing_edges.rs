@@ -16,7 +16,7 @@ use topology::model::workload::Workload;
 use topology::{Cluster, Netns};
 
 use super::evidence::{Evidence, Outcome};
-use super::exchanges::Exchanges;
+use super::exchanges::Exchange;
 use super::past_use::{self, PastUse};
 use super::round::{BadSignal, RECENT, Round, Serials, Stage};
 use crate::closeness::TOGETHER_MS;
@@ -70,7 +70,7 @@ impl FailingEdges {
         &mut self,
         round: Round<'_>,
         signals: &[Signal],
-        exchanges: &Exchanges<'_>,
+        exchanges: &[Exchange<'_>],
         past: &PastUse,
         serials: &mut Serials,
     ) -> Vec<BadSignal> {
@@ -281,7 +281,7 @@ impl Streak {
 
     /// Whether the failures say nothing about the present. The client has given up or was replaced, or the server has returned with its
     /// host, has started since the last failure, or works at another address. A client with a long backoff notices this only much later.
-    fn is_outdated(&self, round: Round<'_>, exchanges: &Exchanges<'_>, past: &PastUse) -> bool {
+    fn is_outdated(&self, round: Round<'_>, exchanges: &[Exchange<'_>], past: &PastUse) -> bool {
         let Round { now, cluster, timing, .. } = round;
         let edge = self.published.as_ref().map(|(_, edge)| edge);
         let silence = now.uptime - self.evidence.bad_at;
@@ -292,7 +292,6 @@ impl Streak {
         // A client whose old connections work again makes no new ones.
         let responds = |server: &SymptomEndpoint| {
             exchanges
-                .all
                 .iter()
                 .any(|it| it.own == self.last_client && it.other.as_ref() == Some(server) && it.counts.responses > 0)
         };

@@ -19,7 +19,7 @@ use topology::model::metrics::{RequestCounts, RequestProtocol};
 
 use super::changes::Changes;
 use super::evidence::{Evidence, Outcome};
-use super::exchanges::{Exchange, Exchanges};
+use super::exchanges::Exchange;
 use super::round::{BadSignal, INTERVAL, LastBad, PAST_KEPT, RECENT, Round, STABLE, Serials, Stage};
 use baseline::{Impact, Period, WINDOW};
 use comparison::{Comparison, Deviation, Level};
@@ -120,16 +120,14 @@ impl Requests {
     pub(super) fn round(
         &mut self,
         round: Round<'_>,
-        exchanges: &Exchanges<'_>,
+        exchanges: &[Exchange<'_>],
         serials: &mut Serials,
     ) -> Vec<BadSignal> {
         let now = round.now.uptime;
-        exchanges.all.iter().for_each(|exchange| self.take(exchange, now));
+        exchanges.iter().for_each(|exchange| self.take(exchange, now));
         let kept = if self.is_full() { RECENT } else { PAST_KEPT };
         self.calls.retain(|_, call| now - call.used_at < kept || call.troubles().next().is_some());
-        if !exchanges.has_pause || !exchanges.all.is_empty() {
-            self.calls.values_mut().for_each(|call| call.evaluate(round));
-        }
+        self.calls.values_mut().for_each(|call| call.evaluate(round));
         self.forget_unknown_clients(now);
         self.calls.iter_mut().flat_map(|(key, call)| call.verdicts(key, round, serials)).collect()
     }

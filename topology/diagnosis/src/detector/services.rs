@@ -9,7 +9,7 @@ use topology::model::fact::{Container, ContainerHealth, Direction, Symptom, Symp
 use topology::model::graph::HostGraph;
 use topology::model::workload::{is_job, is_sandbox, pod_uid};
 
-use super::exchanges::Exchanges;
+use super::exchanges::Exchange;
 use super::past_use::PastUse;
 use super::round::{BadSignal, PAST_KEPT, Round, STABLE};
 
@@ -50,10 +50,10 @@ impl Services {
     }
 
     /// `symptoms` are those of the last round.
-    pub(super) fn follow(&mut self, round: Round<'_>, exchanges: &Exchanges<'_>, symptoms: &[Symptom]) {
+    pub(super) fn follow(&mut self, round: Round<'_>, exchanges: &[Exchange<'_>], symptoms: &[Symptom]) {
         let now = round.now.uptime;
         let began_at = *self.began_at.get_or_insert(round.now.at);
-        for exchange in exchanges.all.iter().filter(|it| it.direction == Direction::Incoming && !it.is_internal()) {
+        for exchange in exchanges.iter().filter(|it| it.direction == Direction::Incoming && !it.is_internal()) {
             let counts = exchange.counts;
             let has_room = self.responses.len() < ENTRIES_MAX || self.responses.contains_key(&exchange.own.name);
             if has_room && counts.requests() > counts.failures() + u64::from(counts.client_errors) {

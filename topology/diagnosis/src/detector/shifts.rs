@@ -13,7 +13,7 @@ use topology::model::fact::{Direction, Shift, ShiftKind, SymptomEndpoint, Worklo
 use topology::model::metrics::ErrorCode;
 
 use super::dependencies::Dependencies;
-use super::exchanges::Exchanges;
+use super::exchanges::Exchange;
 use super::round::{PAST_KEPT, Reports, Round, STABLE};
 use runs::Runs;
 use usage::Usage;
@@ -66,7 +66,7 @@ impl Shifts {
         self.all.extend(with_shifts.map(|it| (it.subject.name.clone(), (it.subject.clone(), it.shifts.clone()))));
     }
 
-    pub(super) fn follow(&mut self, round: Round<'_>, exchanges: &Exchanges<'_>, dependencies: &Dependencies) {
+    pub(super) fn follow(&mut self, round: Round<'_>, exchanges: &[Exchange<'_>], dependencies: &Dependencies) {
         let now = round.now.at;
         let mut found = self.runs.round(round);
         found.extend(self.usage.round(round));
@@ -75,7 +75,7 @@ impl Shifts {
         }));
         habits.extend(statuses(exchanges));
         let has_room = self.habits.0.values().map(|known| 1 + known.habits.len()).sum::<usize>() < HABITS_MAX;
-        for subject in habits.iter().map(|(subject, _)| *subject).chain(exchanges.all.iter().map(|it| &it.own)) {
+        for subject in habits.iter().map(|(subject, _)| *subject).chain(exchanges.iter().map(|it| &it.own)) {
             self.habits.note_traffic(&subject.name, now, has_room);
         }
         for (subject, kind) in habits {
@@ -107,8 +107,8 @@ impl Shifts {
 }
 
 /// The error codes of a round. The host of a server reports those within the cluster.
-fn statuses<'a>(exchanges: &'a Exchanges<'_>) -> impl Iterator<Item = (&'a SymptomEndpoint, ShiftKind)> {
-    exchanges.all.iter().filter(|exchange| !exchange.is_internal()).flat_map(|exchange| {
+fn statuses<'a>(exchanges: &'a [Exchange<'_>]) -> impl Iterator<Item = (&'a SymptomEndpoint, ShiftKind)> {
+    exchanges.iter().filter(|exchange| !exchange.is_internal()).flat_map(|exchange| {
         let server = exchange.other.as_ref().filter(|_| exchange.direction == Direction::Outgoing);
         let is_reported_here = server.is_none_or(|server| server.host.is_none());
         let codes = exchange.counts.details.errors.iter().map(|(code, _)| *code);

@@ -17,7 +17,7 @@ use topology::model::metrics::RequestCounts;
 use topology::{ContainerId, Timestamp};
 
 use super::closed_ports::{open_ports, published_ports, workload_behind};
-use super::exchanges::{Exchange, Exchanges};
+use super::exchanges::Exchange;
 use super::failing_edges::has_live_host;
 use super::past_use::PastUse;
 use super::round::Round;
@@ -73,7 +73,7 @@ impl Unresolved {
         &mut self,
         round: Round<'_>,
         reported: &[Symptom],
-        exchanges: &Exchanges<'_>,
+        exchanges: &[Exchange<'_>],
         past: &PastUse,
     ) -> Vec<Symptom> {
         if !round.host.has_complete_facts() {
@@ -133,7 +133,7 @@ fn needs_traffic(symptom: &Symptom) -> bool {
 /// Looks for evidence that a signal, which was last bad at `bad_at`, is over.
 struct Recovery<'a> {
     round: Round<'a>,
-    exchanges: &'a Exchanges<'a>,
+    exchanges: &'a [Exchange<'a>],
     past: &'a PastUse,
     bad_at: Timestamp,
 }
@@ -187,7 +187,7 @@ impl<'a> Recovery<'a> {
             (&exchange.own.name, exchange.direction, exchange.port) == (&subject.name, direction, degradation.port)
                 && (is_same_end || (is_any_client && !exchange.is_internal()))
         };
-        let mut calls = self.exchanges.all.iter().filter(is_same_call);
+        let mut calls = self.exchanges.iter().filter(is_same_call);
         calls.any(|exchange| is_good(exchange.counts, degradation.worse))
             || self.has_moved_on(subject)
             || degradation.server.as_ref().is_some_and(is_superseded)
@@ -245,7 +245,7 @@ impl<'a> Recovery<'a> {
 
     /// The requests of each client of a server in this round.
     fn visits(&self, server: &SymptomEndpoint) -> impl Iterator<Item = &RequestCounts> {
-        let incoming = self.exchanges.all.iter().filter(|it| it.direction == Direction::Incoming && !it.is_internal());
+        let incoming = self.exchanges.iter().filter(|it| it.direction == Direction::Incoming && !it.is_internal());
         incoming.filter(|exchange| exchange.own.name == server.name).map(|exchange| exchange.counts)
     }
 

@@ -110,7 +110,7 @@ fn the_share_of_errors_beside_a_good_replica_is_not_that_of_the_whole_workload()
 }
 
 #[test]
-fn a_problem_of_requests_changes_its_severity_and_outlasts_a_pause_of_the_source() {
+fn a_problem_of_requests_changes_its_severity_and_outlasts_a_minute_without_requests() {
     let mut shop = Shop::new();
     let steps = [
         (Some(0), 60, ""),
@@ -123,9 +123,8 @@ fn a_problem_of_requests_changes_its_severity_and_outlasts_a_pause_of_the_source
     ];
     for (errors, seconds, want) in steps {
         shop.signals.clear();
-        match errors {
-            Some(errors) => shop.serve(API, errors, 2000),
-            None => shop.signals.push((API.0, Signal::RequestsPaused)),
+        if let Some(errors) = errors {
+            shop.serve(API, errors, 2000);
         }
         shop.pass(seconds);
         assert_eq!(shop.lines().concat(), want, "{errors:?} for {seconds} s");
