@@ -34,9 +34,11 @@ pub(super) fn findings(facts: &Facts<'_>) -> Vec<Finding> {
         let all = Vec::from_iter(all.into_iter().map(|(host, site)| Checked { host, site }));
         let up = Vec::from_iter(all.iter().copied().filter(|it| it.site.is_given() && it.is(SiteState::Up)));
         let found = all.iter().copied().filter(|it| !it.site.is_given()).min_by_key(|it| !it.site.is_failing());
+        // A host can begin its checks during an outage.
+        let has_passed = all.iter().any(|it| it.site.is_given() && it.site.has_worked);
         for &down in all.iter().filter(|it| it.is(SiteState::Down)) {
             findings.extend(match down.site.is_given() {
-                true => of_path(down, &up).or_else(|| of_given(facts, down, found)),
+                true => of_path(down, &up).or_else(|| of_given(facts, down, found, has_passed)),
                 false => of_server(facts, down, down.site),
             });
         }
@@ -72,9 +74,10 @@ fn of_path(down: Checked<'_>, up: &[Checked<'_>]) -> Option<Finding> {
     Some(Finding { subject, ..finding.critical_if(true) })
 }
 
-/// `found` is the same URL on the host that serves it. If it works there, the fault is on the way to this host.
-fn of_given(facts: &Facts<'_>, down: Checked<'_>, found: Option<Checked<'_>>) -> Option<Finding> {
-    if !down.site.has_worked {
+/// `found` is the same URL on the host that serves it. If it works there, the fault is on the way to this host. `has_passed` says
+/// whether the check has ever passed on any host.
+fn of_given(facts: &Facts<'_>, down: Checked<'_>, found: Option<Checked<'_>>, has_passed: bool) -> Option<Finding> {
+    if !has_passed {
         // The check itself can be wrong. As a problem of the workload, it would swallow the notification of a later outage.
         let workload = Some(SymptomEndpoint::outside(down.site.url.clone()));
         return of_server(facts, down, &Site { workload, ..down.site.clone() });

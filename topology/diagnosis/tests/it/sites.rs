@@ -83,6 +83,15 @@ fn a_check_that_has_never_passed_hides_no_outage() {
 }
 
 #[test]
+fn a_check_has_passed_if_it_has_passed_on_any_host() {
+    let mut shop = Shop::new();
+    shop.check_from("a", REFUSED);
+    let begun_during_the_outage = Site { has_worked: false, ..shop.site("api", SiteSource::Given, REFUSED) };
+    shop.put("b", Fact::Site(begun_during_the_outage));
+    assert_eq!(shop.lines(), ["Critical api.test site-down []"]);
+}
+
+#[test]
 fn a_name_that_leads_nowhere_is_no_fault_of_its_workload() {
     let mut shop = Shop::new();
     let workload = Some(SymptomEndpoint { name: "shop/api".to_owned(), host: Some(peer("a")), container: None });
