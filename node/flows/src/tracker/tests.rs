@@ -117,7 +117,7 @@ struct Nat {
     entries: Vec<(SocketAddr, AddressTranslation)>,
     /// Whether the last dump was made before these entries.
     is_dump_old: bool,
-    /// How often the kernel was asked.
+    /// The number of queries to the kernel.
     queries: Cell<usize>,
 }
 

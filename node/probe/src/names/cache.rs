@@ -29,7 +29,7 @@ const KEPT_MIN: Duration = Duration::from_secs(60);
 #[derive(Debug)]
 pub(super) struct DnsAnswerCache {
     by_address: RecentMap<Asker, (Asker, IpAddr), Vec<CachedDnsName>>,
-    /// What an asker has received before its time here was for an earlier namespace with the same number.
+    /// The start of each asker's namespace. Older names belong to an earlier namespace with the same number.
     starts: HashMap<Asker, Instant>,
     /// Grows when an address gets a new name.
     learned: u64,

@@ -16,7 +16,7 @@ use super::worker_state::NameWorkerState;
 /// Attaches the programs to all sockets of the host.
 ///
 /// # Errors
-/// What the host lacks for them.
+/// If the host has no cgroup v2, or the programs cannot be loaded.
 pub(super) fn load(config: &Config) -> Result<DnsTap, String> {
     let cgroup = root_cgroup(&config.proc_root).map_err(|error| error.to_string())?;
     let host = config.host_netns().ok_or("the network namespace of the host is unknown")?;

@@ -16,12 +16,12 @@ use crate::saturated::{LOADS, SaturatedHost, URL};
 /// The detector needs more than a minute to learn the usual requests.
 const HEALTHY: Duration = Duration::from_secs(90);
 
-/// What is not noticed after this time is missed.
+/// The measurement fails if the peer needs longer than this.
 const BROKEN: Duration = Duration::from_secs(120);
 
 const NAME: &str = "payments.test";
 
-/// What is noticed, and the check for it.
+/// The name of an event, and a function that says whether the peer shows it.
 type Check = (&'static str, fn(&Api) -> bool);
 
 const CHECKS: [Check; 3] = [

@@ -6,7 +6,7 @@ use topology::model::fact::{Direction, Protocol};
 use super::{ConntrackEntry, ConntrackTuple, NamespaceConntrack};
 use crate::netlink::DumpExtent;
 
-/// What one round of the source has read. The default has no translations.
+/// The conntrack entries of the host and its balancers, from one round. The default has no translations.
 #[derive(Debug, Default)]
 pub struct ConntrackSnapshot {
     host: Option<NamespaceConntrack>,

@@ -111,7 +111,7 @@ fn limits_reached(snapshot: &ConntrackSnapshot, interval: Duration) -> impl Iter
     too_many.into_iter().chain(too_slow)
 }
 
-/// What a round has spent on the balancers of Swarm, and why some are missing.
+/// The CPU time of a round for Swarm's balancers, and the reason if some could not be read.
 #[derive(Default)]
 struct Balancers {
     cpu_time: Duration,
