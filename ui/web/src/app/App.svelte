@@ -122,7 +122,7 @@
       {/await}
     {/if}
     <!-- The map stays in the page while another view is shown, so that it is the same when the user returns. -->
-    <main class:hides-map={mode !== "map" || openProblem !== "" || charts !== null}>
+    <main class={{ "hides-map": mode !== "map" || openProblem !== "" || charts !== null }}>
       {#if charts}
         {#await import("../features/chart-page/ChartPage.svelte") then { default: ChartPage }}
           {#key session.setting("charts")}<ChartPage

@@ -56,32 +56,31 @@
   $effect(() => (asksUnwatched ? unwatched.start() : undefined));
 </script>
 
-<footer class="minor" class:past={session.isPast} style:display={isShown ? null : "none"}>
+<footer class={["minor", { past: session.isPast }]} style:display={isShown ? null : "none"}>
   {#if isShown}
     <div class="status">
-      <p class="state {link.status}" class:hidden-visually={session.isPast} role="status">
+      <p class={["state", link.status, { "hidden-visually": session.isPast }]} role="status">
         <span class="state-dot" aria-hidden="true"></span><span class="truncate">{status}</span>
       </p>
       {#if link.status === "lost"}
-        <button type="button" class="pill caution" onclick={() => session.requests.retryNow()}
-          >{viewStrings.retryNow}</button
-        >
+        <button type="button" class="pill caution" onclick={() => session.requests.retryNow()}>
+          {viewStrings.retryNow}
+        </button>
       {/if}
       {#if session.state.probes}
         <button
           type="button"
           id="peers-button"
-          class="bar-button"
-          class:warn={isWrong}
+          class={["bar-button", { warn: isWrong }]}
           aria-expanded={session.peersOpen}
           aria-controls={session.peersOpen ? "peers" : undefined}
           title="{viewStrings.peersHint} (p)"
           onclick={() => session.go.setPanel(session.peersOpen ? "" : "peers")}
         >
           {#if isWrong}<Icon name="warn" size={13} />{/if}
-          <span class="truncate"
-            >{[hosts, ...faults, ...(peer?.openMesh ? [viewStrings.openMesh] : [])].join(" · ")}</span
-          >
+          <span class="truncate">
+            {[hosts, ...faults, ...(peer?.openMesh ? [viewStrings.openMesh] : [])].join(" · ")}
+          </span>
           <Icon name={session.peersOpen ? "chevron" : "up"} size={13} />
         </button>
       {/if}

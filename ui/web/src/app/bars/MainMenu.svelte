@@ -49,8 +49,9 @@
           close();
           run();
         }}
-        ><Icon name={icon} />{label}{#if keys}<kbd>{keys}</kbd>{/if}</button
       >
+        <Icon name={icon} />{label}{#if keys}<kbd>{keys}</kbd>{/if}
+      </button>
     {/snippet}
     {#if status}
       <section aria-label={viewStrings.login}>

@@ -15,15 +15,16 @@
       <li>
         <span class="state-dot {source.state}" aria-hidden="true"></span>
         <b>{source.name}</b>
-        <span class="minor"
-          >{viewStrings.sourceStates[source.state]}{source.mode === "" ? "" : `, ${source.mode}`}</span
-        >
+        <span class="minor">
+          {viewStrings.sourceStates[source.state]}{source.mode === "" ? "" : `, ${source.mode}`}
+        </span>
         <span class="cost minor">
           {#if source.lost > 0}<span class="lost">{viewStrings.sourceLost(source.lost)}</span>{/if}
           {source.cpuPercent > 0 ? viewStrings.sourceCost(formatPercent(source.cpuPercent)) : ""}
         </span>
-        {#if source.reason !== ""}<span class="reason" class:quiet={isDisabled(source)}>{source.reason}</span
-          >{/if}
+        {#if source.reason !== ""}<span class={["reason", { quiet: isDisabled(source) }]}>
+            {source.reason}
+          </span>{/if}
       </li>
     {/each}
   </ul>

@@ -25,7 +25,7 @@
   );
 </script>
 
-<header class:crowded={shown.length > 4}>
+<header class={{ crowded: shown.length > 4 }}>
   <div class="brand">
     <img src="./logo.svg" alt="" width="24" height="24" />
     <h1>{strings.appName}</h1>

@@ -97,8 +97,7 @@
   {#each choices.filter((choice) => choice.values.length > 1 || isChanged(choice)) as choice (choice.label)}
     <span class="minor" aria-hidden="true">{choice.label}</span>
     <select
-      class="field"
-      class:changed={isChanged(choice)}
+      class={["field", { changed: isChanged(choice) }]}
       aria-label={choice.label}
       value={choice.chosen}
       onchange={(event) => choice.choose(event.currentTarget.value)}
@@ -133,9 +132,9 @@
     {#if mode === "map"}
       <div class="rows drawing">
         {@render rows(ofMap)}
-        <button type="button" class="button tidy" title="{viewStrings.tidy} (a)" onclick={() => map?.tidy()}
-          ><Icon name="tidy" size={14} />{viewStrings.tidy}</button
-        >
+        <button type="button" class="button tidy" title="{viewStrings.tidy} (a)" onclick={() => map?.tidy()}>
+          <Icon name="tidy" size={14} />{viewStrings.tidy}
+        </button>
       </div>
     {/if}
   {/snippet}

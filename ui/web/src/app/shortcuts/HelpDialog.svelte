@@ -48,13 +48,9 @@
     </header>
     <div class="settings" role="group" aria-label={helpStrings.helpSettings}>
       {#each settings as { title, preference } (title)}
-        <label
-          ><input
-            type="checkbox"
-            checked={preference.isOn}
-            onchange={() => preference.toggle()}
-          />{title}</label
-        >
+        <label>
+          <input type="checkbox" checked={preference.isOn} onchange={() => preference.toggle()} />{title}
+        </label>
       {/each}
     </div>
     <div class="columns">

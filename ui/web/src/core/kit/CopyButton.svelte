@@ -28,12 +28,13 @@
 
 <button
   type="button"
-  class="icon-button small"
-  class:done={result === "copied"}
+  class={["icon-button small", { done: result === "copied" }]}
   aria-label={kitStrings.copy(what)}
   title={result === "" ? kitStrings.copy(what) : kitStrings[result]}
-  onclick={copy}><Icon name={result === "copied" ? "check" : "copy"} size={13} /></button
-><span class="hidden-visually" role="status">{result === "" ? "" : kitStrings[result]}</span>
+  onclick={copy}
+>
+  <Icon name={result === "copied" ? "check" : "copy"} size={13} />
+</button><span class="hidden-visually" role="status">{result === "" ? "" : kitStrings[result]}</span>
 
 <style>
   .done {

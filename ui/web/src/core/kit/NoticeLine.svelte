@@ -4,7 +4,7 @@
   import Prose from "./Prose.svelte";
 </script>
 
-<p role="status" class:shown={notice.text !== ""} class:problem={notice.kind === "problem"}>
+<p role="status" class={{ shown: notice.text !== "", problem: notice.kind === "problem" }}>
   <Prose text={notice.text} />
 </p>
 

@@ -22,9 +22,9 @@
 <section>
   <h3>
     {#if isCollapsible}
-      <button type="button" aria-expanded={isOpen} onclick={() => (isOpen = !isOpen)}
-        ><Icon name={isOpen ? "up" : "chevron"} size={13} />{title}</button
-      >
+      <button type="button" aria-expanded={isOpen} onclick={() => (isOpen = !isOpen)}>
+        <Icon name={isOpen ? "up" : "chevron"} size={13} />{title}
+      </button>
     {:else}{title}{/if}
     {#if count !== undefined}<span>{count}</span>{/if}
     {#if summary !== ""}<span class="summary" title={summaryHint}>{summary}</span>{/if}

@@ -6,9 +6,9 @@
 </script>
 
 {#each links as { href, text } (href)}
-  <a class="link" {href} target="_blank" rel="noopener noreferrer" title={href}
-    ><span class="truncate">{text}</span><Icon name="window" size={11} /></a
-  >
+  <a class="link" {href} target="_blank" rel="noopener noreferrer" title={href}>
+    <span class="truncate">{text}</span><Icon name="window" size={11} />
+  </a>
 {/each}
 
 <style>

@@ -56,7 +56,7 @@
       autocomplete="off"
       bind:value={pasted}
     />
-    <button type="submit" class="button" class:strong={signInOrigin === ""}>{strings.loginButton}</button>
+    <button type="submit" class={["button", { strong: signInOrigin === "" }]}>{strings.loginButton}</button>
   </form>
 {/if}
 

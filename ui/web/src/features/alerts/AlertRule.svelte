@@ -38,7 +38,7 @@
   <ul>
     {#each matches as { text, isFiring }, i (i)}
       <li>
-        <b class="pill" class:firing={isFiring} title={isFiring ? undefined : alertStrings.pendingHint}>
+        <b class={["pill", { firing: isFiring }]} title={isFiring ? undefined : alertStrings.pendingHint}>
           {isFiring ? alertStrings.firing : alertStrings.pending}
         </b>
         {text}

@@ -39,7 +39,7 @@
         <div class="targets">
           <b>{sender.hostName}</b>
           {#each notifiers.filter(({ host }) => host === sender.host) as notifier, i (i)}
-            <p class:failing={notifier.isFailing || !notifier.isLive}>
+            <p class={{ failing: notifier.isFailing || !notifier.isLive }}>
               <span class="pill">{notifier.kind}</span>
               {alertStrings.lastMessage(notifier, nowMs)}
             </p>

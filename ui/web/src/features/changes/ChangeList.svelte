@@ -47,14 +47,14 @@
       kind + (connection ? connectionKey(connection) : endKey(subject))}
   >
     {#snippet cells(change)}
-      {@const { atMs, kind, subject, connection, nodes } = change}
+      {const { atMs, kind, subject, connection, nodes } = $derived(change)}
       <td class="tight time"><Time {atMs} {nowMs} /></td>
-      <td class="tight kind"
-        ><MarkIcon mark={markOf(change)} />{changeStrings.kinds[kind] ?? changeStrings.otherKind}</td
-      >
-      <th scope="row"
-        ><RowLink {session} {nodes} label={connection ? changeStrings.edge(connection) : subject.label} /></th
-      >
+      <td class="tight kind">
+        <MarkIcon mark={markOf(change)} />{changeStrings.kinds[kind] ?? changeStrings.otherKind}
+      </td>
+      <th scope="row">
+        <RowLink {session} {nodes} label={connection ? changeStrings.edge(connection) : subject.label} />
+      </th>
       <td class="line detail">{changeStrings.detail(change)}</td>
       <td class="minor tight">{subject.host}</td>
       {#if session.hasPast}<MapThen {session} {atMs} {nowMs} />{/if}

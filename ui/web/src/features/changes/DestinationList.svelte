@@ -50,8 +50,8 @@
     keyOf={({ connection }) => connectionKey(connection)}
   >
     {#snippet cells({ atMs, connection, nodes, ids, isFirst })}
-      {@const { client, server, address, program } = connection}
-      <th scope="row" class:line={isFirst} class:repeated={!isFirst}>
+      {const { client, server, address, program } = $derived(connection)}
+      <th scope="row" class={{ line: isFirst, repeated: !isFirst }}>
         {#if isFirst}
           <RowLink {session} nodes={{ subject: ids, client: [], server: [] }} label={client.label} />
           <span class="minor">{client.host}</span>

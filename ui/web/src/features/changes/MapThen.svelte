@@ -25,8 +25,10 @@
   <button
     type="button"
     aria-label={changeStrings.showThenLabel(changeStrings.clock(atMs, nowMs))}
-    onclick={show}><Icon name="clock" size={13} />{changeStrings.showThen}</button
+    onclick={show}
   >
+    <Icon name="clock" size={13} />{changeStrings.showThen}
+  </button>
 </td>
 
 <style>

@@ -11,7 +11,7 @@
 {#if notes.length > 0}
   <div>
     {#each notes as { text, isProblem }, i (i)}
-      <p class="notice" class:caution={isProblem}>
+      <p class={["notice", { caution: isProblem }]}>
         <Icon name={isProblem ? "warn" : "clock"} size={14} /><span>{text}</span>
       </p>
     {/each}

@@ -51,10 +51,10 @@
     <Notes {notes} />
     <ul aria-label={changeStrings.recent}>
       {#each rows.slice(0, SHOWN_MAX) as change, i (i)}
-        {@const { atMs, kind, subject, connection } = change}
+        {const { atMs, kind, subject, connection } = $derived(change)}
         <li>
-          <span
-            ><MarkIcon mark={markOf(change)} />{changeStrings.kinds[kind] ?? changeStrings.otherKind}:
+          <span>
+            <MarkIcon mark={markOf(change)} />{changeStrings.kinds[kind] ?? changeStrings.otherKind}:
             {connection ? changeStrings.edge(connection) : subject.label}
             <span class="minor">{changeStrings.detail(change)}</span>
           </span>

@@ -26,8 +26,10 @@
     type="button"
     class="link"
     aria-current={sameCard(card, session.card) || undefined}
-    onclick={() => session.go.open(card, true)}>{label}</button
+    onclick={() => session.go.open(card, true)}
   >
+    {label}
+  </button>
 {:else}{label}{/if}
 
 <style>

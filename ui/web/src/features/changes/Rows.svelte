@@ -37,9 +37,9 @@
   </tbody>
 </table>
 {#if rows.length > limit}
-  <button type="button" class="button" onclick={() => (limit += PAGE_ROWS)}
-    >{changeStrings.more(rows.length - limit)}</button
-  >
+  <button type="button" class="button" onclick={() => (limit += PAGE_ROWS)}>
+    {changeStrings.more(rows.length - limit)}
+  </button>
 {/if}
 
 <style>

@@ -9,9 +9,9 @@
   let { atMs, nowMs }: Props = $props();
 </script>
 
-<time datetime={new Date(atMs).toISOString()} title={formatDate(atMs)}
-  >{changeStrings.clock(atMs, nowMs)}</time
->
+<time datetime={new Date(atMs).toISOString()} title={formatDate(atMs)}>
+  {changeStrings.clock(atMs, nowMs)}
+</time>
 <span class="minor">{changeStrings.ago(atMs, nowMs)}</span>
 
 <style>

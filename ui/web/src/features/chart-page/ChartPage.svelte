@@ -78,9 +78,9 @@
         <Icon name="back" size={14} />{chartStrings.back}
       </button>
       <h2 class="truncate">{name}</h2>
-      {#if node}<button type="button" class="button not-on-screens" onclick={() => session.go.open(card)}
-          >{chartStrings.details}</button
-        >{/if}
+      {#if node}<button type="button" class="button not-on-screens" onclick={() => session.go.open(card)}>
+          {chartStrings.details}
+        </button>{/if}
       {#if session.hasPast}<RangeChoice {session} ranges={PAGE_RANGES} />{/if}
     </header>
     <div class="notes">

@@ -88,7 +88,7 @@
   <p class="title">
     <b class="truncate">{title}</b>
     {#if only}
-      <b class="value" class:pointed={cursorMs !== null}>{only.text}</b>
+      <b class={["value", { pointed: cursorMs !== null }]}>{only.text}</b>
       {#if limit && format !== "percent"}<span class="minor">{chartStrings.ofLimit(shown(limit))}</span>{/if}
       {#if cursorMs === null}
         <span class="minor">{rest?.label}</span>
@@ -122,7 +122,8 @@
     <ul class="minor" role="list">
       {#each values as { label, text, peak }, i (i)}
         <li style:--colour={look.colours[i]}>
-          <span class="truncate" title={label}>{label}</span> <b class:pointed={cursorMs !== null}>{text}</b>
+          <span class="truncate" title={label}>{label}</span>
+          <b class={{ pointed: cursorMs !== null }}>{text}</b>
           {#if cursorMs !== null && peak}{chartStrings.peak(shown(peak))}{/if}
         </li>
       {/each}

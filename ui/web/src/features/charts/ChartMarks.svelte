@@ -15,9 +15,9 @@
 </script>
 
 {#each shown as { atMs, kind, text }, i (i)}
-  {@const label = chartStrings.mark(kind, formatMoment(atMs, span.toMs), text)}
+  {const label = $derived(chartStrings.mark(kind, formatMoment(atMs, span.toMs), text))}
   <span
-    class:problem={kind === "problem"}
+    class={{ problem: kind === "problem" }}
     role="img"
     aria-label={label}
     title={label}

@@ -45,11 +45,11 @@
 <div class="range minor">
   <RangeChoice {session} ranges={SHORT_RANGES} />
   {#if charts}
-    <span
-      >{charts.firstMs === null
+    <span>
+      {charts.firstMs === null
         ? historyStrings.chartsEmpty
-        : historyStrings.chartsSince(formatMoment(charts.firstMs, nowMs))}</span
-    >
+        : historyStrings.chartsSince(formatMoment(charts.firstMs, nowMs))}
+    </span>
   {/if}
   {#if charts?.problem}<p role="status">{sentence(charts.problem)}</p>{/if}
 </div>

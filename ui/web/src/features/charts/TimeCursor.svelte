@@ -84,7 +84,7 @@
   {onkeydown}
 >
   {#if cursorMs !== null}
-    {@const share = shareOf(cursorMs, span)}
+    {const share = $derived(shareOf(cursorMs, span))}
     <span class="line" style:left="{100 * share}%"></span>
     <span class="time" style:left="{100 * share}%" style:translate="{-100 * share}%">{time}</span>
   {/if}

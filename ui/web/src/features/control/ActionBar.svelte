@@ -161,8 +161,10 @@
     data-action={action.id}
     aria-disabled={isOff(action)}
     title={action.isAllowed ? undefined : action.reason}
-    onclick={() => choose(action)}>{action.label}</button
+    onclick={() => choose(action)}
   >
+    {action.label}
+  </button>
 {/snippet}
 
 {#if actions.length > 0 || problem !== ""}
@@ -172,9 +174,9 @@
       <form onsubmit={answer} {onkeydown}>
         {#if question.type === "command"}
           <div class="shells" role="group" aria-label={actionStrings.actionShells}>
-            <button type="button" class="button" onclick={() => openTerminal([])}
-              >{actionStrings.actionOwnShell}</button
-            >
+            <button type="button" class="button" onclick={() => openTerminal([])}>
+              {actionStrings.actionOwnShell}
+            </button>
             {#each SHELLS as shell (shell)}
               <button type="button" class="button" onclick={() => openTerminal([shell])}>{shell}</button>
             {/each}
@@ -194,7 +196,7 @@
         {:else if question.type === "menu"}
           {#each inMenu as action (action.id)}{@render button(action)}{/each}
         {:else}
-          {@const { id, label } = question.action}
+          {const { id, label } = $derived(question.action)}
           <p id="question">
             {actionStrings.confirm[id](target.name)}
             {#if DISRUPTIVE.includes(id)}{actionStrings.clients(clients)}{/if}
@@ -221,9 +223,9 @@
               {@attach focus}
             />
           {/if}
-          <button type="submit" class="button danger"
-            >{sendsSignal(id) ? actionStrings.actionSend : label}</button
-          >
+          <button type="submit" class="button danger">
+            {sendsSignal(id) ? actionStrings.actionSend : label}
+          </button>
         {/if}
         <!-- The cancel button gets the focus. So a container is not stopped or removed if somebody holds the enter key down. -->
         <button
@@ -233,21 +235,25 @@
           onclick={close}
           {@attach (question.type === "confirm"
             ? question.action.id !== "scale"
-            : question.type === "menu") && ((cancel) => focus(cancel))}>{actionStrings.actionCancel}</button
+            : question.type === "menu") && ((cancel) => focus(cancel))}
         >
+          {actionStrings.actionCancel}
+        </button>
       </form>
     {:else}
       {#each [actions.filter(opensPane), actions.filter((action) => !opensPane(action) && !inMenu.includes(action))] as group, i (i)}
         <div class="buttons">
           {#each group as action (action.id)}
-            <span class:pair={action.id === "exec" && !isOff(action)}>
+            <span class={{ pair: action.id === "exec" && !isOff(action) }}>
               {@render button(action)}{#if action.id === "exec" && !isOff(action)}<button
                   type="button"
                   class="button"
                   aria-label={actionStrings.actionPlus}
                   title={actionStrings.actionPlus}
-                  onclick={() => ask({ type: "command" })}>…</button
-                >{/if}
+                  onclick={() => ask({ type: "command" })}
+                >
+                  …
+                </button>{/if}
             </span>
           {/each}
           {#if i > 0 && inMenu.length > 0}
@@ -255,8 +261,10 @@
               type="button"
               class="button"
               data-action={IN_MENU.join(" ")}
-              onclick={() => ask({ type: "menu" })}>{actionStrings.actionMore}</button
+              onclick={() => ask({ type: "menu" })}
             >
+              {actionStrings.actionMore}
+            </button>
           {/if}
         </div>
       {/each}

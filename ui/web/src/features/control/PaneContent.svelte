@@ -42,7 +42,7 @@
 {:else if pane.action === "inspect"}
   <InspectPane target={pane.target} {frame} />
 {:else}
-  {@const { action } = pane}
+  {const action = $derived(pane.action)}
   {#await import("./terminal/TerminalPane.svelte")}
     <p role="status">{paneStrings.paneLoading}</p>
   {:then { default: TerminalPane }}

@@ -34,7 +34,6 @@
   }
 </script>
 
-<!-- svelte-ignore a11y_no_noninteractive_tabindex, a11y_no_noninteractive_element_interactions (a separator that moves is a control: ARIA 1.2, section 5.4) -->
 <div
   class={orientation}
   role="separator"

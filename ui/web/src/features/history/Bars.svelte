@@ -28,7 +28,7 @@
   {/each}
   <svg {width} {height}>
     {#each bars as bar (bar.fromMs)}
-      {@const barHeight = Math.max(LEAST_PX, height * bar.height)}
+      {const barHeight = $derived(Math.max(LEAST_PX, height * bar.height))}
       <!-- The lower corners are cut off, so that only the upper ones are round. -->
       <rect
         x={x(bar.fromMs)}
@@ -41,8 +41,7 @@
   </svg>
   {#each problems as { fromMs, toMs, isCritical }, i (i)}
     <span
-      class="problem"
-      class:critical={isCritical}
+      class={["problem", { critical: isCritical }]}
       style:left="{Math.min(width - LEAST_PX, x(fromMs))}px"
       style:width="{Math.max(LEAST_PX, x(toMs) - x(fromMs))}px"
     ></span>

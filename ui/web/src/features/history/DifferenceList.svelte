@@ -26,9 +26,9 @@
 <section class="card" aria-label={historyStrings.differences}>
   <button type="button" class="counts" aria-expanded={isOpen} onclick={() => (isOpen = !isOpen)}>
     {#each groups as { mark, all } (mark)}
-      <span class="count"
-        ><MarkIcon {mark} /><span><b>{all.length}</b> {historyStrings.marks[mark]}</span></span
-      >
+      <span class="count">
+        <MarkIcon {mark} /><span><b>{all.length}</b> {historyStrings.marks[mark]}</span>
+      </span>
     {/each}
     <Icon name={isOpen ? "up" : "chevron"} size={13} />
   </button>

@@ -32,9 +32,7 @@
 </script>
 
 <div
-  class="notes"
-  class:compared={past.comparison}
-  class:table={session.mode !== "map"}
+  class={["notes", { compared: past.comparison, table: session.mode !== "map" }]}
   style:inset-inline-end="{covered + 16}px"
 >
   <div role="status">

@@ -121,25 +121,27 @@
   }
 </script>
 
-<section class:past={session.isPast} aria-label={historyStrings.history} aria-busy={past.isLoading}>
+<section class={{ past: session.isPast }} aria-label={historyStrings.history} aria-busy={past.isLoading}>
   {#if session.isPast}
     <div class="tint"></div>
   {/if}
   {#if lastMs !== undefined}
     <p class="time" role="status" aria-live="off">
       <Icon name="clock" size={14} />
-      <span class="truncate"
-        ><b>{timesMs.map((atMs) => formatMoment(atMs, nowMs)).join(" → ")}</b><span
-          class:wide={timesMs.length > 1}>, {formatTimeAgo(lastMs, nowMs)}</span
-        ></span
-      >
+      <span class="truncate">
+        <b>{timesMs.map((atMs) => formatMoment(atMs, nowMs)).join(" → ")}</b><span
+          class={{ wide: timesMs.length > 1 }}
+        >
+          , {formatTimeAgo(lastMs, nowMs)}
+        </span>
+      </span>
     </p>
   {/if}
   <span class="end" role="status">{past.end ? historyStrings.ends[past.end] : ""}</span>
   {#if session.isPast}
-    <button type="button" class="button back" title={historyStrings.backToLiveHint} onclick={backToLive}
-      ><span class="state-dot"></span>{historyStrings.backToLive}</button
-    >
+    <button type="button" class="button back" title={historyStrings.backToLiveHint} onclick={backToLive}>
+      <span class="state-dot"></span>{historyStrings.backToLive}
+    </button>
   {/if}
   {#if isOpen}
     <div class="tools">
@@ -150,8 +152,10 @@
           aria-label={historyStrings.steps[direction]}
           aria-disabled={past.end === direction || (direction === "later" && !session.isPast)}
           title="{historyStrings.steps[direction]} ({direction === 'earlier' ? '←' : '→'})"
-          onclick={() => step(direction, false)}><Icon name="back" size={14} /></button
+          onclick={() => step(direction, false)}
         >
+          <Icon name="back" size={14} />
+        </button>
       {/each}
       <TimeField latestMs={() => timeline.latestMs()} ongo={goToTyped} />
       <button
@@ -159,8 +163,10 @@
         class="button"
         aria-pressed={past.markers.compare !== ""}
         title={historyStrings.compareHint}
-        onclick={toggleComparison}>{historyStrings.compare}</button
+        onclick={toggleComparison}
       >
+        {historyStrings.compare}
+      </button>
     </div>
   {/if}
   <button
@@ -175,9 +181,9 @@
       <span class="warn" role="img" aria-label={historyStrings.problem}><Icon name="warn" size={13} /></span>
     {/if}
     {#if !isOpen && overview && span}
-      <span class="preview"
-        ><Bars {span} bars={timeline.bars} gaps={overview.gaps} problems={timeline.problemSpans} /></span
-      >
+      <span class="preview">
+        <Bars {span} bars={timeline.bars} gaps={overview.gaps} problems={timeline.problemSpans} />
+      </span>
     {/if}
     <span class="name">{historyStrings.history}</span><Icon name={isOpen ? "chevron" : "up"} size={13} />
   </button>

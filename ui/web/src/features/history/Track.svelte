@@ -122,7 +122,7 @@
 >
   <div class="plot">
     {#if markers.length === 2}
-      {@const ends = markers.map((marker) => x(timeOf(marker)))}
+      {const ends = $derived(markers.map((marker) => x(timeOf(marker))))}
       <span class="between" style:left="{Math.min(...ends)}px" style:right="{width - Math.max(...ends)}px"
       ></span>
     {/if}
@@ -136,14 +136,14 @@
     <span
       class="tip"
       style:left="{Math.min(width - TIP_PX, Math.max(TIP_PX, x(pointedMs)))}px"
-      aria-hidden="true">{tipOf(pointedMs)}</span
+      aria-hidden="true"
     >
+      {tipOf(pointedMs)}
+    </span>
   {/if}
   {#each markers as marker (marker)}
     <span
-      class="marker {marker}"
-      class:live={isLive}
-      class:active={marker === active}
+      class={["marker", marker, { live: isLive, active: marker === active }]}
       style:left="{x(timeOf(marker))}px"
       role="slider"
       tabindex="0"

@@ -67,7 +67,7 @@
   {#each all ? sorted : first as { id, port, rows } (id)}
     <tbody>
       {#if port}
-        {@const note = panelStrings.portNote(port.listener, rows.length)}
+        {const note = $derived(panelStrings.portNote(port.listener, rows.length))}
         <tr class="port">
           <th scope="rowgroup" colspan={HEADS.length}>
             <b>{port.socket || panelStrings.port(port.protocol, port.port)}</b>
@@ -76,9 +76,9 @@
         </tr>
       {/if}
       {#each rows as row (row.id)}
-        {@const { node, edge } = row}
-        {@const notes = [panelStrings.viaService(row.service), panelStrings.requestNote(row.requests)].filter(
-          Boolean,
+        {const { node, edge } = $derived(row)}
+        {const notes = $derived(
+          [panelStrings.viaService(row.service), panelStrings.requestNote(row.requests)].filter(Boolean),
         )}
         <tr>
           <th scope="row" title={row.minor === "" ? row.label : `${row.label}, ${row.minor}`}>
@@ -90,10 +90,12 @@
                   size={14}
                   onclick={() => onopen(edge)}
                 />{/if}
-              {#if node}<button type="button" class="link" onclick={() => onopen(node)}>{row.label}</button
-                >{:else}<span>{row.label}</span>{/if}
-              {#if !port && row.port > 0}<span class="at">{panelStrings.port(row.protocol, row.port)}</span
-                >{/if}
+              {#if node}<button type="button" class="link" onclick={() => onopen(node)}>
+                  {row.label}
+                </button>{:else}<span>{row.label}</span>{/if}
+              {#if !port && row.port > 0}<span class="at">
+                  {panelStrings.port(row.protocol, row.port)}
+                </span>{/if}
               {#if !port && row.socket !== ""}<span class="minor" title={row.socket}>{row.socket}</span>{/if}
               {#if row.minor !== ""}<span class="minor">{row.minor}</span>{/if}
             </span>
@@ -103,9 +105,9 @@
           <td class="numeric">{row.sent === null ? "" : formatRate(row.sent)}</td>
           <td class="numeric">{row.received === null ? "" : formatRate(row.received)}</td>
         </tr>
-        {#if notes.length > 0}<tr class="requests minor"
-            ><td colspan={HEADS.length}>{notes.join(" · ")}</td></tr
-          >{/if}
+        {#if notes.length > 0}<tr class="requests minor">
+            <td colspan={HEADS.length}>{notes.join(" · ")}</td>
+          </tr>{/if}
       {/each}
     </tbody>
   {/each}

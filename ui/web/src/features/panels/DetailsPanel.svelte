@@ -116,9 +116,7 @@
 
 {#if card}
   <aside
-    class="card"
-    class:sheet={isSheet}
-    class:collapsed={isCollapsed}
+    class={["card", { sheet: isSheet, collapsed: isCollapsed }]}
     aria-label={panelStrings.detailsLabel(name)}
     style:inline-size={width === 0 ? null : `${width - MARGIN_PX}px`}
   >
@@ -156,17 +154,18 @@
         {/if}
         {#if nodeCard && detail.status === "shown"}
           {#if width > 0 && !node?.pseudo}
-            <button type="button" class="button" onclick={() => session.go.openCharts(nodeCard)}
-              ><Icon name="chart" size={14} />{panelStrings.charts}</button
-            >
+            <button type="button" class="button" onclick={() => session.go.openCharts(nodeCard)}>
+              <Icon name="chart" size={14} />{panelStrings.charts}
+            </button>
           {/if}
           <button
             type="button"
             class="button"
             title="{viewStrings.focusHint} (z)"
             onclick={() => session.go.focusOn(nodeCard)}
-            ><Icon name="focus" size={14} />{viewStrings.focusOn}</button
           >
+            <Icon name="focus" size={14} />{viewStrings.focusOn}
+          </button>
         {/if}
         <IconButton
           icon="json"
@@ -246,7 +245,7 @@
           <NodeDetails {node} {nowMs} {charts} {values} onopen={(next) => session.go.open(next)}>
             {#snippet history()}
               {#if session.hasChanges && !session.isPast && !node.pseudo}
-                {@const host = target?.kind === "object" ? undefined : target?.host}
+                {const host = $derived(target?.kind === "object" ? undefined : target?.host)}
                 {#await import("../changes/RecentChanges.svelte") then { default: RecentChanges }}
                   <RecentChanges {session} topology={card.topologyId} id={node.id} {host} {nowMs} />
                 {:catch}

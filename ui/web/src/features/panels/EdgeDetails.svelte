@@ -71,7 +71,7 @@
   }
 </script>
 
-<p class="status minor" class:confirmed={edge.confirmed}>
+<p class={["status minor", { confirmed: edge.confirmed }]}>
   <span class="mark" aria-hidden="true"></span>
   {#if edge.confirmed}{panelStrings.edgeConfirmed}{:else}{outside
       ? panelStrings.edgeOutside

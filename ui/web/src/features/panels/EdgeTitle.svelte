@@ -21,8 +21,10 @@
     type="button"
     class="link"
     title={labelMinor === "" ? label : `${label}, ${labelMinor}`}
-    onclick={() => onopen(id)}>{label}</button
+    onclick={() => onopen(id)}
   >
+    {label}
+  </button>
 {/snippet}
 
 <div>

@@ -63,12 +63,12 @@
 
 <div class="tile">
   <p>
-    <span class="label minor truncate"
-      >{chart && isPointed && pointed ? formatMoment(pointed.atMs, period.toMs) : metric.label}</span
-    ><span class="value" class:pointed={cursorMs !== null}>{value}</span>
-    {#if hasLimit}<span class="limit minor"
-        >{panelStrings.ofLimit(formatMetric(metric.format, metric.max))}</span
-      >{/if}
+    <span class="label minor truncate">
+      {chart && isPointed && pointed ? formatMoment(pointed.atMs, period.toMs) : metric.label}
+    </span><span class={["value", { pointed: cursorMs !== null }]}>{value}</span>
+    {#if hasLimit}<span class="limit minor">
+        {panelStrings.ofLimit(formatMetric(metric.format, metric.max))}
+      </span>{/if}
   </p>
   {#if spark}
     <svg viewBox="0 0 {WIDTH} {HEIGHT}" preserveAspectRatio="none" role="img" aria-label={label}>
@@ -76,8 +76,7 @@
       <path class="line" d={spark.line} vector-effect="non-scaling-stroke" />
       {#each marks as { atMs, kind }, i (i)}
         <path
-          class="mark"
-          class:problem={kind === "problem"}
+          class={["mark", { problem: kind === "problem" }]}
           d="M{WIDTH * shareOf(atMs, period)} 0V{HEIGHT}"
           vector-effect="non-scaling-stroke"
         />

@@ -60,8 +60,8 @@
           <button type="button" class="link truncate" onclick={() => onopen(node.id)}>{node.label}</button>
         </th>
         {#each columns as column (column.id)}
-          {@const value = nodeCell(node, column, nowMs)}
-          <td class:numeric={numeric.has(column.id)} title={value.title}>{value.text}</td>
+          {const value = $derived(nodeCell(node, column, nowMs))}
+          <td class={{ numeric: numeric.has(column.id) }} title={value.title}>{value.text}</td>
         {/each}
       </tr>
     {/each}

@@ -74,15 +74,13 @@
         <p class="notice caution"><Icon name="warn" size={14} /><span><Prose text={problem} /></span></p>
       {/each}
       {#each failing.slice(0, FAILING_MAX) as { source, hosts }, i (i)}
-        {@const text = viewStrings.sourceProblem(
-          source.name,
-          viewStrings.sourceStates[source.state],
-          source.reason,
+        {const text = $derived(
+          viewStrings.sourceProblem(source.name, viewStrings.sourceStates[source.state], source.reason),
         )}
         <p class="notice caution">
-          <Icon name="warn" size={14} /><span class="truncate"
-            ><Prose {text} /> ({viewStrings.list(hosts)})</span
-          >
+          <Icon name="warn" size={14} /><span class="truncate">
+            <Prose {text} /> ({viewStrings.list(hosts)})
+          </span>
         </p>
       {/each}
       {#if mesh.open}<p class="minor"><Prose text={panelStrings.peersOpen} /></p>{/if}
@@ -117,24 +115,25 @@
                       type="button"
                       class="link"
                       onclick={() => session.go.open({ topologyId: "hosts", id: `${peer.id};<host>` }, true)}
-                      >{peer.host}</button
                     >
+                      {peer.host}
+                    </button>
                   {/if}
                   <span class="minor">{shortId(peer.id)}</span>
                 </th>
                 <td>
                   <span class="mark" aria-hidden="true"></span>{panelStrings.liveness[peer.liveness]}
-                  {#if peer.liveness !== "live"}<span class="minor"
-                      >{panelStrings.lastContact(formatAge(nowMs - peer.heardAtMs))}</span
-                    >{/if}
+                  {#if peer.liveness !== "live"}<span class="minor">
+                      {panelStrings.lastContact(formatAge(nowMs - peer.heardAtMs))}
+                    </span>{/if}
                 </td>
                 <td title={peer.addresses.join(", ")}>
                   {address(peer)} <span class="minor">{way(peer)}</span>
                 </td>
                 <td>{versionOf(peer.agent)}</td>
-                <td class="numeric"
-                  >{peer.lag === 0 ? panelStrings.upToDate : panelStrings.behind(peer.lag)}</td
-                >
+                <td class="numeric">
+                  {peer.lag === 0 ? panelStrings.upToDate : panelStrings.behind(peer.lag)}
+                </td>
                 <td class="numeric">{rtt(peer)}</td>
                 <td class="numeric">{peer.link ? formatBytes(peer.link.bytesIn) : ""}</td>
                 <td class="numeric">{peer.link ? formatBytes(peer.link.bytesOut) : ""}</td>

@@ -19,8 +19,8 @@
 
 <dl>
   {#each rows as row (row.id)}
-    {@const { text, title } = formatValue(row.dataType, row.value, nowMs)}
-    {@const links = row.dataType === URLS ? parseLinks(row.value) : []}
+    {const { text, title } = $derived(formatValue(row.dataType, row.value, nowMs))}
+    {const links = $derived(row.dataType === URLS ? parseLinks(row.value) : [])}
     <div>
       <dt>
         {#each row.label.split(BREAKS) as part, i (i)}{part}<wbr />{/each}

@@ -44,7 +44,7 @@
 {#if json === ""}
   <p role="alert">{panelStrings.jsonFailed}</p>
 {:else if json !== null}
-  {@const text = json}
+  {const text = $derived(json)}
   <div class="tools">
     <CopyButton {text} what={panelStrings.jsonLabel} />
     <IconButton

@@ -53,17 +53,18 @@
 </script>
 
 {#snippet end({ label, host, node }: RelationEnd)}
-  {#if node}<button type="button" class="link" onclick={() => onopen(node)}>{label}</button
-    >{:else}{label}{/if}
+  {#if node}<button type="button" class="link" onclick={() => onopen(node)}>
+      {label}
+    </button>{:else}{label}{/if}
   {#if host !== ""}<span class="minor">{host}</span>{/if}
 {/snippet}
 
 <table class="data-table" aria-label={panelStrings.relations} {@attach steady.watch}>
   <SortHead heads={HEADS} {sort} onsort={(next) => (sort = next)} />
   {#each shown as relation, i (i)}
-    {@const more = note(relation)}
-    {@const bytes = traffic(relation)}
-    <tbody class:faint={relation.fading}>
+    {const more = $derived(note(relation))}
+    {const bytes = $derived(traffic(relation))}
+    <tbody class={{ faint: relation.fading }}>
       <tr>
         <th
           scope="row"

@@ -19,16 +19,17 @@
 {#if conditions.length + node.parents.length > 0}
   <ul>
     {#each conditions as { text, trouble } (text)}
-      <li class:pill={trouble !== ""} class:caution={trouble === "warn"} class:danger={trouble === "danger"}>
+      <li class={{ pill: trouble !== "", caution: trouble === "warn", danger: trouble === "danger" }}>
         {#if trouble !== ""}<Icon name="warn" size={13} />{/if}{text}
       </li>
     {/each}
     {#each node.parents as parent (`${parent.topologyId} ${parent.id}`)}
-      {@const { topologyId, id } = parent}
+      {const { topologyId, id } = $derived(parent)}
       <li>
-        <button type="button" class="link" onclick={() => onopen({ topologyId, id })}
-          ><span>{strings.parentKinds[topologyId] ?? topologyId}</span> {parentName(node, parent)}</button
-        >
+        <button type="button" class="link" onclick={() => onopen({ topologyId, id })}>
+          <span>{strings.parentKinds[topologyId] ?? topologyId}</span>
+          {parentName(node, parent)}
+        </button>
       </li>
     {/each}
   </ul>

@@ -39,7 +39,7 @@
     <h3>{problemStrings.charts}</h3>
     <div>
       {#each charts as { name, metric, marks, samples, period }, i (i)}
-        {@const hasLater = samples.some(({ atMs }) => atMs > problem.sinceMs)}
+        {const hasLater = $derived(samples.some(({ atMs }) => atMs > problem.sinceMs))}
         <Chart
           chart={{
             title: `${metric.label} of ${name}`,

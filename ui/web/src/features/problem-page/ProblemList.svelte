@@ -37,7 +37,7 @@
       <h3>{title}</h3>
       <ul role="list">
         {#each members as problem, i (i)}
-          <li class:critical={problem.isCritical}>
+          <li class={{ critical: problem.isCritical }}>
             <button type="button" onclick={() => session.go.openProblem(problem.reference)}>
               <Icon name="warn" />
               <span>

@@ -67,9 +67,9 @@
   {/if}
 {/snippet}
 
-<article class:critical={problem.isCritical} aria-labelledby="problem-summary">
+<article class={{ critical: problem.isCritical }} aria-labelledby="problem-summary">
   <p class="row">
-    {#if hasEnded}<b class="pill" class:recovered={hasRecovered}>{problemStrings.ended}</b>{/if}
+    {#if hasEnded}<b class={["pill", { recovered: hasRecovered }]}>{problemStrings.ended}</b>{/if}
     <b class="pill severity">{problemStrings.severity(problem)}</b>
     <span class="minor">{problemStrings.when(problem, nowMs)}</span>
   </p>
@@ -115,7 +115,7 @@
     <div>
       <section aria-label={problemStrings.timeline}>
         <h3>{problemStrings.timeline}</h3>
-        <ol role="list" class:with-recovery={hasRecovered}>
+        <ol role="list" class={{ "with-recovery": hasRecovered }}>
           {#each timelineOf(problem) as { atMs, text, kind }, i (i)}
             <li class={kind}><time class="minor">{formatMoment(atMs, nowMs)}</time><span>{text}</span></li>
           {/each}

@@ -14,7 +14,7 @@
     {#each problem.steps as { name, impact }, i (i)}
       <li>
         {#if i > 0}<svg viewBox="0 0 32 32" aria-hidden="true"><path d="M29 16H4m6-5-6 5 6 5" /></svg>{/if}
-        <p class:cause={i === 0} class:affected={impact !== ""}>
+        <p class={{ cause: i === 0, affected: impact !== "" }}>
           <b>{name}</b>{#if i === 0}&nbsp;· {cause}{/if}
           <span>{impact}</span>
         </p>

@@ -61,11 +61,11 @@
 
 <ul role="list">
   {#each rows as { text, atMs, log, quote, isRepeated }, i (i)}
-    {@const target = log && session.screen === "" ? containerOf(log, session, account) : null}
+    {const target = $derived(log && session.screen === "" ? containerOf(log, session, account) : null)}
     <li>
       <p><Prose {text} /> <span class="minor">· {when(atMs)}</span></p>
       {#if quote?.message && !isRepeated}
-        {@const { time, headline, gist, lines } = quote.message}
+        {const { time, headline, gist, lines } = $derived(quote.message)}
         <div class="message">
           <samp>{gist || headline}</samp>
           {#if target}
@@ -74,8 +74,9 @@
               class="button"
               onclick={() =>
                 panes.open({ action: "logs", target, command: [], problem: { reference, time } })}
-              >{problemStrings.logOpen}</button
             >
+              {problemStrings.logOpen}
+            </button>
           {/if}
           {#if lines.length > 0}
             <details>

@@ -23,7 +23,7 @@
   <div>
     <ul aria-label={problemStrings.problems}>
       {#each all ? problems : problems.slice(0, SHOWN) as problem (problem.id)}
-        <li class="notice caution" class:critical={problem.isCritical}>
+        <li class={["notice caution", { critical: problem.isCritical }]}>
           <Icon name="warn" size={14} />
           <span><ProblemSentence {problem} {nowMs} /></span>
         </li>

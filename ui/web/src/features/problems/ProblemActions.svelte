@@ -81,11 +81,13 @@
     class="button"
     aria-disabled={!isAllowed || isBusy}
     title={isAllowed ? undefined : reason}
-    onclick={() => (isAllowed ? isBusy || run() : notice.show(sentence(reason), "problem"))}>{label}</button
+    onclick={() => (isAllowed ? isBusy || run() : notice.show(sentence(reason), "problem"))}
   >
+    {label}
+  </button>
 {/snippet}
 
-<div class:short={isShort}>
+<div class={{ short: isShort }}>
   {#if target && logs}{@render button(logs, panes.isFull, () => openLogs(target))}{/if}
   {#if target && start && hasRoomForStart}{@render button(start, jobStatus === "running", () =>
       jobs.run(target, start),
@@ -95,10 +97,11 @@
       type="button"
       class="button"
       onclick={() => session.go.open({ topologyId: "containers", id: target.id + CONTAINER })}
-      >{problemStrings.openSubject(target.name)}</button
     >
+      {problemStrings.openSubject(target.name)}
+    </button>
   {/if}
-  <p role="status" class:truncate={isShort}>
+  <p role="status" class={{ truncate: isShort }}>
     {#if job}<Prose text={job.message} />{/if}
   </p>
 </div>

@@ -29,7 +29,7 @@
 </script>
 
 {#snippet listButton(label: string, isMinor: boolean)}
-  <button type="button" class="bar-button" class:wide-only={isMinor} onclick={openList}>{label}</button>
+  <button type="button" class={["bar-button", { "wide-only": isMinor }]} onclick={openList}>{label}</button>
 {/snippet}
 
 {#snippet silenceButton(isMinor: boolean)}
@@ -37,21 +37,21 @@
 {/snippet}
 
 {#if worst}
-  <section class="problem-row" class:critical={isUrgent} aria-label={problemStrings.problems}>
+  <section class={["problem-row", { critical: isUrgent }]} aria-label={problemStrings.problems}>
     <p class="sentence">
       <Icon name="warn" />
-      <span class="text"
-        >{#if worst.silence}{problemStrings.silencedTitle}:
-        {/if}<ProblemSentence problem={worst} {nowMs} /></span
-      >
+      <span class="text">
+        {#if worst.silence}{problemStrings.silencedTitle}:
+        {/if}<ProblemSentence problem={worst} {nowMs} />
+      </span>
     </p>
     {#if session.screen === "" && isUrgent}
       {#key worst.id}<ProblemActions {session} {account} {panes} problem={worst} isShort />{/key}
     {/if}
     <div class="more">
-      <button type="button" class="bar-button" onclick={() => session.go.openProblem(worst.reference)}
-        >{problemStrings.details}</button
-      >
+      <button type="button" class="bar-button" onclick={() => session.go.openProblem(worst.reference)}>
+        {problemStrings.details}
+      </button>
       {#if problems.length > 1}{@render listButton(problemStrings.more(problems.length - 1), false)}{/if}
       {#if unknowns.length > 0}{@render listButton(problemStrings.unknownCount(unknowns.length), true)}{/if}
       {@render silenceButton(true)}
@@ -61,10 +61,10 @@
   <section class="problem-row" aria-label={problemStrings.health}>
     <button type="button" class="sentence" onclick={openList}>
       <Icon name="warn" />
-      <span class="text"
-        ><b>{unknowns.length > 0 ? problemStrings.notAllKnown : problemStrings.noOutage}.</b>
-        {doubts[0]}.</span
-      >
+      <span class="text">
+        <b>{unknowns.length > 0 ? problemStrings.notAllKnown : problemStrings.noOutage}.</b>
+        {doubts[0]}.
+      </span>
     </button>
     <div class="more">
       {#if doubts.length > 1}{@render listButton(problemStrings.more(doubts.length - 1), false)}{/if}

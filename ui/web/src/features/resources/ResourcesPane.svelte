@@ -187,15 +187,15 @@
       title={words.onlyContainersHint}
       aria-pressed={onlyContainers}
       onclick={() => session.go.setSetting("boxes", onlyContainers ? "all" : "")}
-      >{words.onlyContainers}</button
     >
-    <button type="button" class="button" title={words.sortHint} onclick={() => (sortCount += 1)}
-      >{words.sort}</button
-    >
+      {words.onlyContainers}
+    </button>
+    <button type="button" class="button" title={words.sortHint} onclick={() => (sortCount += 1)}>
+      {words.sort}
+    </button>
   </div>
   <div
-    class="scroll"
-    class:stale={session.state.link.status === "lost"}
+    class={["scroll", { stale: session.state.link.status === "lost" }]}
     tabindex="-1"
     bind:this={scroller}
     bind:clientHeight={height}
@@ -213,7 +213,7 @@
       style:padding-block-start="{first * rowPx}px"
     >
       {#each visible as listed (listed.id)}
-        {@const usage = depth === 0 ? withParts(listed) : listed}
+        {const usage = $derived(depth === 0 ? withParts(listed) : listed)}
         <div style:block-size="{rowPx}px">{@render row(usage, path[0] ?? usage, false)}</div>
       {/each}
     </div>

@@ -97,8 +97,7 @@
 </script>
 
 <div
-  class="row"
-  class:pale={matches && !matches.concerns(usage)}
+  class={["row", { pale: matches && !matches.concerns(usage) }]}
   role="group"
   aria-label={nameOf(usage)}
   style:--colour={container && colourOf(container)}
@@ -109,11 +108,12 @@
     {:else}
       <button
         type="button"
-        class="name"
-        class:found={matches?.finds(usage)}
+        class={["name", { found: matches?.finds(usage) }]}
         aria-current={usage.id === selected}
-        onclick={() => rest.onopen(usage)}>{nameOf(usage)}</button
+        onclick={() => rest.onopen(usage)}
       >
+        {nameOf(usage)}
+      </button>
     {/if}
     <span class="about minor truncate">{about}</span>
     {#if status.stale}
@@ -143,8 +143,7 @@
     {/if}
     {#if usage.value}
       <div
-        class="used"
-        class:undivided={usage.kind === "host" && usage.parts.length === 0}
+        class={["used", { undivided: usage.kind === "host" && usage.parts.length === 0 }]}
         title={amountOf(usage, resource)}
         style:inline-size={percent(usage.value)}
       ></div>
@@ -165,17 +164,21 @@
       style:visibility={boxes.length > 0 ? null : "hidden"}
       style:clip-path="polygon(0 0, {percent(magnified.value)} 0, 100% 100%, 0 100%)"
     ></div>
-    <div class="boxes" class:deep={usage.kind === "host"}>
+    <div class={["boxes", { deep: usage.kind === "host" }]}>
       {#each boxes as box (box.key)}
-        {@const only = onlyOf(box)}
+        {const only = $derived(onlyOf(box))}
         <button
           type="button"
-          class="box"
-          class:lower={box.level > 0}
-          class:rest={!only || only.kind === "outside"}
-          class:shrunk={excessOf(box.parent) !== null}
-          class:found={box.parts.some((part) => matches?.finds(part))}
-          class:pale={matches && !box.parts.some((part) => matches.concerns(part))}
+          class={[
+            "box",
+            {
+              lower: box.level > 0,
+              rest: !only || only.kind === "outside",
+              shrunk: excessOf(box.parent) !== null,
+              found: box.parts.some((part) => matches?.finds(part)),
+              pale: matches && !box.parts.some((part) => matches.concerns(part)),
+            },
+          ]}
           aria-label={linesOf(box, host, resource).slice(0, 2).join(": ")}
           aria-current={only?.id === selected}
           style:--tint={colourOfBox(box)}
@@ -187,7 +190,7 @@
           onpointerleave={() => (pointed = null)}
           onblur={() => (pointed = null)}
         >
-          {#if box.width >= NAME_PX_MIN}<span class:count={!only}>{labelOf(box)}</span>{/if}
+          {#if box.width >= NAME_PX_MIN}<span class={{ count: !only }}>{labelOf(box)}</span>{/if}
           {#if box.width >= VALUE_PX_MIN}
             <span class="value">{formatAmount(only ? only.value : sumOf(box.parts), resource)}</span>
           {/if}

@@ -26,9 +26,9 @@
 <svelte:window {onwheelcapture} />
 
 {#if hasHint}<span>{screenStrings.wheelHint}</span>{/if}
-<a class="link" href={fullPageHash(session)} target="_blank" rel="noopener noreferrer"
-  >{screenStrings.open}<Icon name="window" size={13} /></a
->
+<a class="link" href={fullPageHash(session)} target="_blank" rel="noopener noreferrer">
+  {screenStrings.open}<Icon name="window" size={13} />
+</a>
 
 <style>
   span {

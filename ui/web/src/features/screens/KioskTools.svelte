@@ -45,13 +45,13 @@
 
 <svelte:window onhashchange={() => (ownHash = location.hash)} />
 
-<div class="kiosk-tools" class:idle={isIdle}>
+<div class={["kiosk-tools", { idle: isIdle }]}>
   {#if document.fullscreenEnabled}
     <button type="button" class="button" onclick={toggleFullScreen}>{screenStrings.fullScreen}</button>
   {/if}
-  <button type="button" class="button" title="{screenStrings.leave} (k)" onclick={() => leaveScreen(session)}
-    >{screenStrings.leave}</button
-  >
+  <button type="button" class="button" title="{screenStrings.leave} (k)" onclick={() => leaveScreen(session)}>
+    {screenStrings.leave}
+  </button>
 </div>
 
 <style>

@@ -110,15 +110,17 @@
           title={hint.description}
           onclick={({ target }) => ((target as Element).closest(".focus") ? hint.focus?.() : hint.choose())}
         >
-          <span class="label truncate">{hint.label}</span><span class="description minor truncate"
-            >{hint.description}</span
-          >
+          <span class="label truncate">{hint.label}</span><span class="description minor truncate">
+            {hint.description}
+          </span>
           <!-- An option cannot contain a button. Shift+Enter does the same. -->
           {#if hint.focus}<span
               class="focus link"
               aria-hidden="true"
-              title="{viewStrings.focusHint} (Shift+Enter)">{viewStrings.focusOn}</span
-            >{/if}
+              title="{viewStrings.focusHint} (Shift+Enter)"
+            >
+              {viewStrings.focusOn}
+            </span>{/if}
         </li>
       {/each}
     </ul>

@@ -41,13 +41,13 @@
   });
 </script>
 
-<span class="found minor" class:none={found === 0} role="status">
+<span class={["found minor", { none: found === 0 }]} role="status">
   {viewStrings.searchFound(found, session.state.nodes.size)}
 </span>
 {#if stopped.length > 0}
-  <button type="button" class="found link" onclick={() => session.go.setOption("stopped", "both")}
-    >{viewStrings.searchStopped(stopped.length)}</button
-  >
+  <button type="button" class="found link" onclick={() => session.go.setOption("stopped", "both")}>
+    {viewStrings.searchStopped(stopped.length)}
+  </button>
 {/if}
 <IconButton
   icon="filter"

@@ -50,7 +50,7 @@
 </script>
 
 {#if offersSettings(writer)}
-  <div class:open={isOpen} bind:this={group}>
+  <div class={{ open: isOpen }} bind:this={group}>
     {#if isOpen}
       <!-- svelte-ignore a11y_no_noninteractive_element_interactions (Escape cancels, wherever the focus is in the form) -->
       <form aria-label={label} onsubmit={submit} {onkeydown}>

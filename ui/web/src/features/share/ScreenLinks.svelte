@@ -48,7 +48,7 @@
   />
   <p>{screen === "kiosk" ? shareStrings.kioskHint : shareStrings.embedHint}</p>
   {#if screen === "embed"}
-    <p class:problem={origins.length === 0}>
+    <p class={{ problem: origins.length === 0 }}>
       <Prose text={origins.length === 0 ? forbidden : shareStrings.embedAllowed(origins)} />
     </p>
   {/if}
@@ -60,16 +60,18 @@
       value={text}
       onfocus={(event) => event.currentTarget.select()}
     />
-    <button type="button" class="button strong" aria-live="polite" onclick={copyAll}
-      >{copy.text === text && copy.isDone ? shareStrings.copied : shareStrings.copy}</button
-    >
+    <button type="button" class="button strong" aria-live="polite" onclick={copyAll}>
+      {copy.text === text && copy.isDone ? shareStrings.copied : shareStrings.copy}
+    </button>
     {#if screen === "kiosk"}
       <button
         type="button"
         class="button"
         title="{shareStrings.kioskStart} (k)"
-        onclick={() => enterKiosk(session)}>{shareStrings.kioskStart}</button
+        onclick={() => enterKiosk(session)}
       >
+        {shareStrings.kioskStart}
+      </button>
     {/if}
   </div>
   {#if copy.text === text && !copy.isDone}<p class="problem" role="alert">{shareStrings.notCopied}</p>{/if}
@@ -84,7 +86,7 @@
       bind:value={input}
     />
   </div>
-  <p role="status" class:problem={pasted && pasted.kind !== "added"}>
+  <p role="status" class={{ problem: pasted && pasted.kind !== "added" }}>
     <Prose text={pasted ? shareStrings.pasted[pasted.kind] : token ? shareStrings.pasted.added : how} />
   </p>
 </div>

@@ -72,18 +72,19 @@
 {/if}
 <h2>{shareStrings.save}</h2>
 {#each ROWS as { title, hint, formats } (title)}
-  {@const disabled = !formats.every((format) => isPossible(format, session.mode))}
+  {const disabled = $derived(!formats.every((format) => isPossible(format, session.mode)))}
   <div class="row">
     <p>{title}<span class="minor">{disabled ? shareStrings.onlyOnMap : hint}</span></p>
     {#each formats as format (format)}
       <button
         type="button"
-        class="button"
-        class:wide={formats.length === 1}
+        class={["button", { wide: formats.length === 1 }]}
         aria-label={titleOf(format)}
         aria-disabled={disabled}
-        onclick={() => disabled || save(format)}>{buttons[format]}</button
+        onclick={() => disabled || save(format)}
       >
+        {buttons[format]}
+      </button>
     {/each}
   </div>
 {/each}

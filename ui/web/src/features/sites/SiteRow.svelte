@@ -85,15 +85,15 @@
       <Maintenance {writer} subject={url} hosts={checkers.map(({ id }) => id)} />
     </div>
   </th>
-  <td
-    ><b class="pill" data-state={site.state} title={siteStrings.check(site)}
-      >{siteStrings.states[site.state]}</b
-    ></td
-  >
+  <td>
+    <b class="pill" data-state={site.state} title={siteStrings.check(site)}>
+      {siteStrings.states[site.state]}
+    </b>
+  </td>
   <td class="wide">
     <div class="days" role="img" aria-label={siteStrings.days(days)}>
       {#each days as day, i (i)}
-        {@const { up, down } = barOf(day)}
+        {const { up, down } = $derived(barOf(day))}
         <span
           title={siteStrings.day(day, days.length - 1 - i)}
           style:--down="{down}%"
@@ -113,9 +113,9 @@
   )}
   <td class="wide">
     {#if workload}
-      <button type="button" class="link" title={problemStrings.showOnMap} onclick={() => showOnMap(workload)}
-        >{workload.name}</button
-      >
+      <button type="button" class="link" title={problemStrings.showOnMap} onclick={() => showOnMap(workload)}>
+        {workload.name}
+      </button>
     {/if}
   </td>
 </tr>

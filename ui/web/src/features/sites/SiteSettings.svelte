@@ -38,7 +38,7 @@
     onsave={() => change({ kind: "remove-check", subject: site.url }, writersOf(site.origins))}
   />
 {:else if site.found && site.origins.length === 0}
-  {@const { route: subject, hosts, isOff, path: givenPath } = site.found}
+  {const { route: subject, hosts, isOff, path: givenPath } = $derived(site.found)}
   <SettingButton
     {writer}
     label={isOff ? siteStrings.turnOn : siteStrings.turnOff}

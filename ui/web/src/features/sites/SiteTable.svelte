@@ -53,11 +53,11 @@
   <p class="minor">{siteStrings.legend}</p>
   <section>
     <table class="data-table" aria-label={viewStrings.sites}>
-      <thead
-        ><tr
-          >{#each Object.values(siteStrings.columns) as label (label)}<th>{label}</th>{/each}</tr
-        ></thead
-      >
+      <thead>
+        <tr>
+          {#each Object.values(siteStrings.columns) as label (label)}<th>{label}</th>{/each}
+        </tr>
+      </thead>
       <tbody>
         {#each new Map(sites.map((site) => [site.url, site])) as [url, site] (url)}
           <SiteRow

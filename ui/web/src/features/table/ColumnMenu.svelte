@@ -22,16 +22,16 @@
   }
 </script>
 
-<button type="button" class="button" popovertarget="columns"
-  ><Icon name="columns" size={13} />{tableStrings.columns}</button
->
+<button type="button" class="button" popovertarget="columns">
+  <Icon name="columns" size={13} />{tableStrings.columns}
+</button>
 <div id="columns" class="dropdown" popover="auto" role="dialog" aria-label={tableStrings.columns}>
   {#each sorted as { id, label } (id)}
     <label><input type="checkbox" checked={isShown(id)} onchange={() => toggle(id)} />{label}</label>
   {/each}
-  <button type="button" class="button" disabled={isDefault} onclick={() => onchange([])}
-    >{tableStrings.columnsReset}</button
-  >
+  <button type="button" class="button" disabled={isDefault} onclick={() => onchange([])}>
+    {tableStrings.columnsReset}
+  </button>
 </div>
 
 <style>

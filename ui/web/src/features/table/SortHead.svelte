@@ -18,13 +18,15 @@
 <thead>
   <tr aria-rowindex="1">
     {#each heads as head, i (i)}
-      <th scope="col" class:numeric={head.numeric} aria-sort={ariaSort(head.id)}>
+      <th scope="col" class={{ numeric: head.numeric }} aria-sort={ariaSort(head.id)}>
         <button
           type="button"
           class="minor truncate"
           title={head.label}
-          onclick={() => onsort(clickSort(sort, head))}>{head.label}</button
+          onclick={() => onsort(clickSort(sort, head))}
         >
+          {head.label}
+        </button>
       </th>
     {/each}
   </tr>

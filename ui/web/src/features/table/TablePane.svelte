@@ -212,15 +212,17 @@
       <tbody>
         {#if first > 0}<tr class="gap" aria-hidden="true" style:block-size="{first * ROW_PX}px"></tr>{/if}
         {#each visible as node, i (node.id)}
-          {@const silent = silentFor(node)}
-          {@const [start, end] = partsOf(node.label)}
+          {const silent = $derived(silentFor(node))}
+          {const [start, end] = $derived(partsOf(node.label))}
           <tr
             id="row-{first + i}"
             data-row={node.id}
             aria-rowindex={first + i + 2}
             aria-selected={node.id === session.selected}
-            class:active={node.id === active}
-            class:last-pinned={isPinned(node) && !isPinned(rows[first + i + 1])}
+            class={{
+              active: node.id === active,
+              "last-pinned": isPinned(node) && !isPinned(rows[first + i + 1]),
+            }}
           >
             <th scope="row" data-alert={alertOf(node)} title={node.label}>
               <span class="name">
@@ -233,22 +235,22 @@
                   {node}
                 />
                 <span>{start}</span>{#if end !== ""}<span class="end">{end}</span>{/if}
-                {#if isPinned(node)}<span class="silent minor" title={tableStrings.pinnedHint}
-                    ><Icon name="pin" size={12} /></span
-                  >{/if}
+                {#if isPinned(node)}<span class="silent minor" title={tableStrings.pinnedHint}>
+                    <Icon name="pin" size={12} />
+                  </span>{/if}
                 {#if silent !== ""}<span class="silent minor">{silent}</span>{/if}
               </span>
             </th>
             {#each columns as column (column.id)}
-              {@const text = textOf(column, node, context, nowMs)}
+              {const text = $derived(textOf(column, node, context, nowMs))}
               <td
-                class:numeric={column.numeric}
-                class:bar={column.shareOf && text !== ""}
+                class={{ numeric: column.numeric, bar: column.shareOf && text !== "" }}
                 data-alert={column.alertOf?.(node)}
                 style:--share={column.shareOf?.(node)}
                 title={text}
-                >{#if column.hasLinks}<Links links={parseLinks(text)} />{:else}{text}{/if}</td
               >
+                {#if column.hasLinks}<Links links={parseLinks(text)} />{:else}{text}{/if}
+              </td>
             {/each}
           </tr>
         {/each}

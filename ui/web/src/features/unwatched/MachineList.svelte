@@ -24,10 +24,10 @@
 </script>
 
 {#snippet rows(machines: readonly Machine[], areDismissed: boolean)}
-  {@const action = areDismissed ? unwatchedStrings.restore : unwatchedStrings.dismiss}
+  {const action = $derived(areDismissed ? unwatchedStrings.restore : unwatchedStrings.dismiss)}
   <ul>
     {#each machines as machine (machine.address)}
-      {@const { address, name } = machine}
+      {const { address, name } = $derived(machine)}
       <li>
         <span><b>{address}</b> {name}</span>
         <span class="minor">{unwatchedStrings.activity(machine)}</span>
@@ -37,8 +37,9 @@
           aria-label="{action} {address}"
           title={areDismissed ? undefined : unwatchedStrings.dismissHint}
           onclick={({ currentTarget }) => setDismissed(currentTarget, address, !areDismissed)}
-          >{action}</button
         >
+          {action}
+        </button>
       </li>
     {/each}
   </ul>

@@ -61,13 +61,12 @@
   <path class="line" d={path.inner} transform={lift} />
   {#if logo}
     <path
-      class="logo"
-      class:faint={!runs}
+      class={["logo", { faint: !runs }]}
       d={logo.data}
       transform="{lift} translate(-5.5 -5.5) scale({11 / LOGO_SIDE})"
     />
   {:else}
-    <path class="line glyph" class:faint={!runs} d={glyph} transform={lift} />
+    <path class={["line glyph", { faint: !runs }]} d={glyph} transform={lift} />
   {/if}
   {#if stale}
     <circle class="clock" cx="7.500" cy="-7" r="3.6" />

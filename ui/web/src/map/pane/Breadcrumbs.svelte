@@ -28,8 +28,9 @@
     <span class="minor" aria-hidden="true">/</span>
   {/each}
   <b class="truncate" aria-current="location">{steps.at(-1)?.label}</b>
-  {#if session.mapNodes.size === 0 && inside.length > 0}<span class="minor">{viewStrings.emptyGroup}</span
-    >{/if}
+  {#if session.mapNodes.size === 0 && inside.length > 0}<span class="minor">
+      {viewStrings.emptyGroup}
+    </span>{/if}
 </div>
 
 <style>

@@ -34,9 +34,9 @@
       <h2>{needsHost ? viewStrings.noHostTitle : viewStrings.emptyTitle(name)}</h2>
       {#if session.hiddenCount > 0}
         <p>{viewStrings.emptySearch(session.hiddenCount)}</p>
-        <button type="button" class="button" onclick={() => session.go.setOnlyFound(false)}
-          >{viewStrings.showAll}</button
-        >
+        <button type="button" class="button" onclick={() => session.go.setOnlyFound(false)}>
+          {viewStrings.showAll}
+        </button>
       {/if}
       {#if needsHost}
         <p><Prose text={viewStrings.noHostHow} /></p>
@@ -50,14 +50,14 @@
           {#each problems as { probe, source } (`${probe.id} ${source.name}`)}
             <li class="notice caution">
               <Icon name="warn" size={14} />
-              <span
-                >{viewStrings.sourceProblem(
+              <span>
+                {viewStrings.sourceProblem(
                   source.name,
                   viewStrings.sourceStates[source.state],
                   source.reason,
                 )}
-                <span class="host">{viewStrings.emptyOn(probe.hostname)}</span></span
-              >
+                <span class="host">{viewStrings.emptyOn(probe.hostname)}</span>
+              </span>
             </li>
           {/each}
         </ul>

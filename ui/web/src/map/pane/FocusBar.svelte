@@ -52,15 +52,16 @@
   />
   <button
     type="button"
-    class="button"
-    class:strong={session.isChoosingPath}
+    class={["button", { strong: session.isChoosingPath }]}
     aria-pressed={session.isChoosingPath}
-    onclick={() => (session.isChoosingPath = !session.isChoosingPath)}>{viewStrings.pathTo}</button
+    onclick={() => (session.isChoosingPath = !session.isChoosingPath)}
   >
+    {viewStrings.pathTo}
+  </button>
   {#if session.isStack(id)}
-    <button type="button" class="button" onclick={() => session.go.openStack(id)}
-      >{viewStrings.openStack(session.mapNodes.get(id)?.label ?? "")}</button
-    >
+    <button type="button" class="button" onclick={() => session.go.openStack(id)}>
+      {viewStrings.openStack(session.mapNodes.get(id)?.label ?? "")}
+    </button>
   {/if}
   <span role="status">{status}</span>
   <Links {links} />

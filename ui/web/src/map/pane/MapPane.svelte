@@ -230,7 +230,7 @@
     strings.edgeCount(session.graph.edgeCount),
   )}
 >
-  <canvas bind:this={canvas} class:stale aria-hidden="true"></canvas>
+  <canvas bind:this={canvas} class={{ stale }} aria-hidden="true"></canvas>
   {#if map && session.marks}
     {#await import("./MapChanges.svelte") then { default: MapChanges }}
       <MapChanges {session} {map} marks={session.marks} />

@@ -44,14 +44,14 @@
 <div class="row" style:inset-inline-end="{covered + 12}px">
   <div class="hints" style:visibility={hasFocusBar ? "hidden" : null}>
     {#if outside > 0}
-      <button type="button" class="pill" onclick={() => map?.viewpoint.fit()}
-        ><Icon name="fit" size={13} />{viewStrings.outside(outside)}</button
-      >
+      <button type="button" class="pill" onclick={() => map?.viewpoint.fit()}>
+        <Icon name="fit" size={13} />{viewStrings.outside(outside)}
+      </button>
     {/if}
     {#if needsTidying}
-      <button type="button" class="pill" onclick={() => map?.tidy()}
-        ><Icon name="tidy" size={13} />{viewStrings.tidyHint}</button
-      >
+      <button type="button" class="pill" onclick={() => map?.tidy()}>
+        <Icon name="tidy" size={13} />{viewStrings.tidyHint}
+      </button>
     {/if}
     {#if session.mode !== "resources"}<MetricsNotes {session} {nodesOnScreen} />{/if}
   </div>

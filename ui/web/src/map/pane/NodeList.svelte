@@ -133,7 +133,7 @@
 <div class="hidden-visually">
   <ul aria-label={viewStrings.nodeList} role="list">
     {#each rows as { id, label, name, mark, servers, place } (id)}
-      {@const edgesId = `edges-${encodeURIComponent(id)}`}
+      {const edgesId = $derived(`edges-${encodeURIComponent(id)}`)}
       <li data-node={id} data-label={label} data-mark={mark} data-x={place?.x} data-y={place?.y}>
         <button
           type="button"
@@ -141,16 +141,18 @@
           aria-describedby={servers.length > 0 ? edgesId : undefined}
           onfocus={() => onfocus(id)}
           onblur={() => onfocus(null)}
-          onclick={() => onselect(id)}>{name}</button
+          onclick={() => onselect(id)}
         >
+          {name}
+        </button>
         {#if servers.length > 0}
-          <span id={edgesId}
-            >{viewStrings.connectsTo}
+          <span id={edgesId}>
+            {viewStrings.connectsTo}
             {#each servers as server, j (server.id)}{#if j > 0},
-              {/if}<span data-server={server.id} data-mark={server.mark}
-                >{server.label}{viewStrings.marked(server.mark)}</span
-              >{/each}</span
-          >
+              {/if}<span data-server={server.id} data-mark={server.mark}>
+                {server.label}{viewStrings.marked(server.mark)}
+              </span>{/each}
+          </span>
         {/if}
       </li>
     {/each}

@@ -59,8 +59,10 @@
     aria-label={paneStrings.linePattern}
     title={paneStrings.linePattern}
     aria-pressed={isPattern}
-    onclick={() => (isPattern = !isPattern)}>.*</button
+    onclick={() => (isPattern = !isPattern)}
   >
+    .*
+  </button>
 {/if}
 {#if found}
   <span class="minor" role="status">{paneStrings.lineFound(found.current, found.lines)}</span>

@@ -88,10 +88,7 @@
 
 <!-- svelte-ignore a11y_no_noninteractive_tabindex, a11y_no_noninteractive_element_interactions (a scrolling region must be reachable by keyboard) -->
 <div
-  class="scroller scroll"
-  class:wrapped={isWrapped}
-  class:only-found={onlyFound}
-  class:without-prefix={hidesPrefix}
+  class={["scroller scroll", { wrapped: isWrapped, "only-found": onlyFound, "without-prefix": hidesPrefix }]}
   tabindex="0"
   role="group"
   aria-label={label}

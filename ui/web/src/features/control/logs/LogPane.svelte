@@ -111,17 +111,21 @@
         type="button"
         class="button small"
         aria-pressed={workload.isMerged}
-        onclick={() => select("", !workload.isMerged)}>{paneStrings.logAllReplicas(workload.replicas)}</button
+        onclick={() => select("", !workload.isMerged)}
       >
+        {paneStrings.logAllReplicas(workload.replicas)}
+      </button>
     {/if}
     {#each groups as { name, label } (name)}
-      {@const isOn = viewer.group === name}
+      {const isOn = $derived(viewer.group === name)}
       <button
         type="button"
         class="button small"
         aria-pressed={isOn}
-        onclick={() => select(isOn ? "" : name, undefined)}>{label}</button
+        onclick={() => select(isOn ? "" : name, undefined)}
       >
+        {label}
+      </button>
     {/each}
     <LineTools
       found={viewer.found}
@@ -189,7 +193,9 @@
       {paneStrings.logAgain}
     </p>
   {:else if status.type === "searching"}
-    {@const reached = status.reachedMs > 0 ? formatLogTime(new Date(status.reachedMs).toISOString()) : ""}
+    {const reached = $derived(
+      status.reachedMs > 0 ? formatLogTime(new Date(status.reachedMs).toISOString()) : "",
+    )}
     <p class="banner">
       {paneStrings.logSearching(formatBytes(status.bytes), reached)}
       {@render action(paneStrings.logCancel, () => viewer.cancel())}
@@ -200,8 +206,8 @@
       {@render action(paneStrings.loadAgain, () => viewer.restart())}
     </p>
   {:else if viewer.lines === 0}
-    {@const range = paneStrings.logRanges[viewer.rangeName === "recent" ? "all" : viewer.rangeName]}
-    {@const empty = viewer.found ? paneStrings.logNoMatch(range) : paneStrings.logEmpty}
+    {const range = $derived(paneStrings.logRanges[viewer.rangeName === "recent" ? "all" : viewer.rangeName])}
+    {const empty = $derived(viewer.found ? paneStrings.logNoMatch(range) : paneStrings.logEmpty)}
     <p class="banner" role="status">{status.type === "loading" ? paneStrings.paneLoading : empty}</p>
   {/if}
   {#if viewer.hasFilter && viewer.around !== ""}

@@ -165,16 +165,18 @@
   {#if status.type === "waiting"}
     <p class="banner" role="status">
       <span>{paneStrings.terminalWaiting}</span>
-      <button type="button" class="button" onclick={connectByHand}>{paneStrings.terminalFirst[action]}</button
-      >
+      <button type="button" class="button" onclick={connectByHand}>
+        {paneStrings.terminalFirst[action]}
+      </button>
     </p>
   {:else if status.type === "connecting"}
     <p class="banner" role="status">{paneStrings.terminalConnecting}</p>
   {:else if status.type !== "open"}
     <p class="banner caution" role="alert">
       <span><Prose text={explain(status)} /></span>
-      <button type="button" class="button" onclick={connectByHand}>{paneStrings.terminalAgain[action]}</button
-      >
+      <button type="button" class="button" onclick={connectByHand}>
+        {paneStrings.terminalAgain[action]}
+      </button>
     </p>
   {/if}
   <div class="screen" bind:this={host}></div>
