@@ -85,7 +85,7 @@ need_for_both() {
     local rust
     rust=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
     is_at_least "$rust" rustc --version || fail "Rust $rust or newer is needed: run \`rustup update\`, or see https://rustup.rs"
-    is_at_least 20.19 node --version || fail "Node.js 20.19 or newer is missing: see https://nodejs.org"
+    is_at_least 26 node --version || fail "Node.js 26 or newer is missing: see https://nodejs.org"
     has npm || fail "npm is missing: it comes with Node.js"
     need gcc "needed to link the program" has cc
     need libc6-dev "needed to link the program" test -e /usr/include/stdlib.h

@@ -12,7 +12,7 @@ jobs:
     timeout-minutes: 90
     # The tests need Debian's packages, and create namespaces and container runtimes of their own.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4

@@ -26,7 +26,7 @@ jobs:
     # Each job also builds the programs that it tests.
     timeout-minutes: 120
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged
     steps:
       - uses: actions/checkout@v4

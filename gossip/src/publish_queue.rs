@@ -285,7 +285,7 @@ fn published<'a>(mesh: &'a Mesh, key: &EntryKey) -> Option<&'a [u8]> {
 }
 
 fn footprint(mesh: &Mesh) -> Footprint {
-    local_origin(mesh).map(OriginState::footprint).unwrap_or_default()
+    local_origin(mesh).map_or_default(OriginState::footprint)
 }
 
 /// Size of a payload with only this change. 0 for a removal.

@@ -161,7 +161,7 @@ impl Replica {
     /// The live entries of a peer, oldest write first.
     #[must_use]
     pub fn entries(&self, peer: PeerId) -> Vec<EntryChange> {
-        self.origins.get(&peer).map(|held| held.interval(Version::ZERO, usize::MAX).into_changes()).unwrap_or_default()
+        self.origins.get(&peer).map_or_default(|held| held.interval(Version::ZERO, usize::MAX).into_changes())
     }
 
     /// The value of one key of a peer.
@@ -173,7 +173,7 @@ impl Replica {
     /// Number and estimated memory of the live entries of a peer.
     #[must_use]
     pub fn footprint(&self, peer: PeerId) -> Footprint {
-        self.origins.get(&peer).map(StoredOrigin::footprint).unwrap_or_default()
+        self.origins.get(&peer).map_or_default(StoredOrigin::footprint)
     }
 
     /// For a snapshot of a peer whose state is held: the result of [`OriginState::differences`]. Otherwise `None`.

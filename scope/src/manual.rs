@@ -36,7 +36,7 @@ mod tests {
 
     /// A flag that several commands share has only one row. `printed` has the rows so far.
     fn describe(command: &Command, page: &mut String, printed: &mut BTreeSet<String>) {
-        let about = command.get_long_about().or(command.get_about()).map(ToString::to_string).unwrap_or_default();
+        let about = command.get_long_about().or(command.get_about()).map_or_default(ToString::to_string);
         let _ = write!(page, "\n## {}\n\n{about}\n", command.get_bin_name().unwrap_or("scope"));
         let arguments = command
             .get_arguments()
@@ -59,7 +59,7 @@ mod tests {
 
     fn row(argument: &Arg) -> String {
         let code = |text: &std::ffi::OsStr| format!("`{}`", text.display());
-        let help = argument.get_long_help().or(argument.get_help()).map(ToString::to_string).unwrap_or_default();
+        let help = argument.get_long_help().or(argument.get_help()).map_or_default(ToString::to_string);
         let has_value = argument.get_action().takes_values();
         let values = argument.get_possible_values();
         let values = values.iter().filter(|_| has_value).map(|value| match value.get_help() {
@@ -69,7 +69,7 @@ mod tests {
         let help = (help.replace("\n\n", "<br>").replace('\n', " ") + &values.collect::<String>()).replace('|', r"\|");
         let defaults: Vec<_> =
             argument.get_default_values().iter().filter(|_| has_value).map(|value| code(value)).collect();
-        let variable = argument.get_env().map(code).unwrap_or_default();
+        let variable = argument.get_env().map_or_default(code);
         format!("| `{argument}` | {help} | {} | {variable} |\n", defaults.join(", "))
     }
 

@@ -259,7 +259,7 @@ pub(crate) async fn signal(
     let (_, pid) = path_parameters(path)?;
     let signal = parse_signal(query.get("signal"), SIGTERM)?;
     // Without the start time, the signal could reach a newer process with the same pid.
-    let started = query.get("started").map(String::as_str).unwrap_or_default();
+    let started = query.get("started").map_or_default(String::as_str);
     let start = started.parse().map_err(|_| {
         bad_parameter("started", started, "it is the number `started` from the list of the process's actions")
     })?;

@@ -64,7 +64,7 @@ pub(crate) async fn asset(
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let path = path.map(|Path(path)| path).unwrap_or_default();
+    let path = path.map_or_default(|Path(path)| path);
     respond(&path, uri, &headers).await
 }
 

@@ -73,7 +73,7 @@ async fn clock(State(api): State<Arc<PeerApi>>, request: Request) -> Result<Stri
 ))]
 async fn assignment(State(api): State<Arc<PeerApi>>, query: Params, request: Request) -> Result<StatusCode, ApiError> {
     own_host(&api.server, &request)?;
-    let text = query.0.get("cluster").map(String::as_str).unwrap_or_default();
+    let text = query.0.get("cluster").map_or_default(String::as_str);
     let cluster = ClusterId::new(text).map_err(|_| bad_parameter("cluster", text, "it is the ID of a cluster"))?;
     api.assignments.send_modify(|all| {
         all.retain(|other| other.is_kubernetes() != cluster.is_kubernetes());

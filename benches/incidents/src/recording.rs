@@ -104,7 +104,7 @@ fn cut(lines: &str, period: &Range<Timestamp>) -> Result<Vec<Round>> {
             if rounds.is_empty() && cluster.hosts().any(|(_, host)| host.graph.checked_sites().any(Site::is_failing)) {
                 continue;
             }
-            let own = cluster.host(&round.peer).map(|host| namespaces(&host.graph)).unwrap_or_default();
+            let own = cluster.host(&round.peer).map_or_default(|host| namespaces(&host.graph));
             // All hosts of a lab share one kernel, so a peer also sees the failed connections of the others.
             round.signals.retain(|signal| !matches!(signal, Signal::Attempts { netns, .. } if !own.contains(netns)));
             // They also share the root file system of the machine, which grows with other work.

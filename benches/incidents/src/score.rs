@@ -115,7 +115,7 @@ fn print_row(Run { incident, outcome, marks, .. }: &Run<'_>) {
         marks.verdict.to_string(),
         outcome.critical_in_hindsight,
         outcome.warnings_in_hindsight,
-        outcome.critical_after_s.map(|seconds| seconds.to_string()).unwrap_or_default(),
+        outcome.critical_after_s.map_or_default(|seconds| seconds.to_string()),
         outcome.problems.first().map_or("", |problem| &problem.summary),
     );
 }
@@ -141,7 +141,7 @@ fn print_score<'a>(title: &str, runs: impl Iterator<Item = &'a Run<'a>>) {
         count(|marks| marks.has_cause),
         count(|marks| !marks.false_statements.is_empty()),
         count(|marks| marks.verdict == Verdict::Right),
-        seconds.get(seconds.len() / 2).map(u64::to_string).unwrap_or_default(),
+        seconds.get(seconds.len() / 2).map_or_default(u64::to_string),
         outages.iter().filter(|run| run.outcome.is_stuck).count(),
         routine.len(),
         routine.iter().filter(|run| run.marks.verdict == Verdict::FalseAlarm).count(),

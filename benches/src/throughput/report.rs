@@ -122,7 +122,7 @@ pub fn tables(results: &[ScenarioResult]) -> String {
         let rows: Vec<String> = results.iter().map(|result| line(&result.name, cells(result))).collect();
         format!("{title}\n{header}\n{}", rows.join("\n"))
     };
-    let memory = |measurement: &Measurement| measurement.bytes_per_host.map(bytes).unwrap_or_default();
+    let memory = |measurement: &Measurement| measurement.bytes_per_host.map_or_default(bytes);
     let stores = Alternative::STORES.map(Alternative::name);
     let with_memory = [Alternative::Replica, Alternative::CrdtsMap, Alternative::HashMap];
     let merge = table(

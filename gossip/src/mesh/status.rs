@@ -151,8 +151,8 @@ impl Mesh {
                 lag: if is_ahead { lag } else { 0 },
                 life: self.liveness.life(ix),
                 silent: self.liveness.silence(now, ix),
-                agent: peer.roster.as_ref().map(|roster| roster.agent.clone()).unwrap_or_default(),
-                addresses: peer.roster.as_ref().map(|roster| roster.addresses.clone()).unwrap_or_default(),
+                agent: peer.roster.as_ref().map_or_default(|roster| roster.agent.clone()),
+                addresses: peer.roster.as_ref().map_or_default(|roster| roster.addresses.clone()),
                 link: self.cx.links.get(&ix).map(|link| LinkStatus {
                     address: link.address,
                     dialed: link.initiator == LinkInitiator::Local,

@@ -248,8 +248,8 @@ fn a_few_bytes_do_not_take_much_memory() {
     assert!(sent < 100_000, "{sent} bytes take 80 MB after decompression");
     world.pass(SECOND);
     assert_eq!(reached(&world, 0), [ReachedLimit::LargeData { host: [192, 0, 2, 1].into() }]);
-    for at in 0..2 {
-        let bytes = world.peers[at].mesh.replica().bytes();
+    for (at, peer) in world.peers.iter().enumerate().take(2) {
+        let bytes = peer.mesh.replica().bytes();
         assert!((1_000_000..20_000_000).contains(&bytes), "{bytes} bytes at {at}");
     }
 }

@@ -99,7 +99,7 @@ impl LookUp {
         let (host, port) = (self.attempt.host(), self.attempt.port());
         let addresses = match tcp::ip_address(host) {
             Some(address) => vec![SocketAddr::new(address, port)],
-            None => dns::host(host, port, &[NameServer::System], drop).await.map(|it| it.addresses).unwrap_or_default(),
+            None => dns::host(host, port, &[NameServer::System], drop).await.map_or_default(|it| it.addresses),
         };
         let address = addresses.into_iter().filter(|address| self.attempt.may_use(address.ip())).min();
         Self { address, ..self }
@@ -194,7 +194,7 @@ impl Attempt {
         let client = TlsClient::with_verifier(self.host(), verifier).map_err(|_| CheckFailure::Handshake)?;
         let stream = client.connect(stream).await.map_err(|error| of_tls(&error))?;
         let presented = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-        let name = Some(self.host()).filter(|_| !self.needs_trust);
+        let name = (!self.needs_trust).then_some(self.host());
         let certificate = presented.and_then(|bytes| certificates::parse(bytes, name, self.port()));
         outcome.certificate = certificate.map(|it| Certificate { other_names: Vec::new(), ..it });
         Ok(Box::new(stream))

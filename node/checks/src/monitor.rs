@@ -416,7 +416,7 @@ impl Monitor {
                 self.describe_by(&route, &outcome.key);
                 // A wrong route gives these responses too.
                 let may_be_wrong = outcome.status == Some(404) || outcome.is_redirect_to_https;
-                self.route = Some(route).filter(|_| has_succeeded && !may_be_wrong);
+                self.route = (has_succeeded && !may_be_wrong).then_some(route);
             }
             Some(_) => {}
         }

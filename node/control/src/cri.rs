@@ -118,7 +118,7 @@ impl ContainerRuntime for Cri {
             let container = self.find(&id).await?;
             Ok(ContainerState {
                 id: id.to_string(),
-                name: container.status.metadata.as_ref().map(|metadata| metadata.name.clone()).unwrap_or_default(),
+                name: container.status.metadata.as_ref().map_or_default(|metadata| metadata.name.clone()),
                 phase: container.phase(),
                 tty: container.spec.process.terminal,
                 open_stdin: false, // because `attach` is not possible

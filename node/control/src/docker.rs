@@ -117,8 +117,8 @@ impl DockerClient {
 
 async fn apply(docker: &bollard::Docker, id: &str, change: ContainerChange) -> Result<(), bollard::errors::Error> {
     match change {
-        ContainerChange::Start => docker.start_container(id, None).await,
-        ContainerChange::Stop => docker.stop_container(id, None).await,
+        ContainerChange::Start => docker.start_container(id, None).await.map(drop),
+        ContainerChange::Stop => docker.stop_container(id, None).await.map(drop),
         ContainerChange::Restart => docker.restart_container(id, None).await,
         ContainerChange::Pause => docker.pause_container(id).await,
         ContainerChange::Unpause => docker.unpause_container(id).await,

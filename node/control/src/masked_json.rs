@@ -55,7 +55,7 @@ fn mask(name: &str, value: &mut Value, variables: ShownVariables) {
         }
         Value::Object(fields) => {
             for names in COMMAND_LINES {
-                let mut values = names.map(|name| fields.get_mut(name).map(take).unwrap_or_default());
+                let mut values = names.map(|name| fields.get_mut(name).map_or_default(take));
                 mask_arguments(values.iter_mut().flat_map(texts).collect());
                 for (name, value) in zip(names, values) {
                     if let Some(field) = fields.get_mut(name) {

@@ -155,7 +155,7 @@ impl HostProcesses {
     /// The kernel's ID of the current boot. Pids and start times from before a reboot are no longer valid.
     pub(super) fn boot_id(&self) -> String {
         let id = fs::read_to_string(self.proc_root.join("sys/kernel/random/boot_id"));
-        id.map(|id| id.trim().to_owned()).unwrap_or_default()
+        id.map_or_default(|id| id.trim().to_owned())
     }
 
     /// Whether a process uses the pids of the host, so that it can reach all processes there.

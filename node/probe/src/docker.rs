@@ -66,7 +66,7 @@ use topology::model::fact::{SourceMode, SourceState, SourceStatus};
 use topology::{ContainerId, Timestamp};
 
 pub(crate) use self::client::get_json;
-pub use self::client::without_unknown;
+pub use self::client::{unversioned_path, without_unknown};
 use self::cpu_budget::DockerCpuBudget;
 use self::daemon::{DaemonFailure, DockerDaemon, connect};
 pub use self::endpoint::{DockerEndpoint, InvalidDockerHost};

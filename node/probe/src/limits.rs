@@ -187,7 +187,8 @@ impl SaturationProbe {
         let root = self.proc_root.as_path();
         let number = self.rounds;
         self.rounds += 1;
-        let due = Some(std::mem::take(&mut self.next)).filter(|_| number % 2 == 1);
+        let next = std::mem::take(&mut self.next);
+        let due = (number % 2 == 1).then_some(next);
         let mut round = Round {
             graph,
             number,

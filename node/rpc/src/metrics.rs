@@ -69,7 +69,7 @@ impl MetricExchange {
 
     /// The metrics of a host in the cluster.
     fn history(&self, host: &HostId) -> Arc<MetricHistory> {
-        self.rpc.cluster.borrow().host(host).map(|entry| entry.metrics.clone()).unwrap_or_default()
+        self.rpc.cluster.borrow().host(host).map_or_default(|entry| entry.metrics.clone())
     }
 }
 

@@ -48,7 +48,7 @@ impl Observer {
         let start = Instant::now();
         // Without a reader, a restored error would go on for ever.
         let mut files = self.state_dir.take().filter(|_| self.reader.is_some()).map(LogFiles::new);
-        let mut detector = files.as_ref().map(LogFiles::restore).unwrap_or_default();
+        let mut detector = files.as_ref().map_or_default(LogFiles::restore);
         self.quotes.send_replace(detector.quotes().to_vec());
         let mut wanted = Wanted::default();
         loop {
@@ -57,7 +57,7 @@ impl Observer {
             let (mut signals, dropped) = self.signals.take();
             let (refused, refusals_problem) = self.refusals.take(&wanted.closed_ports, std::time::Instant::now());
             signals.extend(refused);
-            let logs = self.reader.as_mut().map(LogReader::take_finished).unwrap_or_default();
+            let logs = self.reader.as_mut().map_or_default(LogReader::take_finished);
             let findings = detector.take(now, &logs);
             let has_new_quotes = !logs.is_empty() && *self.quotes.borrow() != detector.quotes();
             if has_new_quotes {

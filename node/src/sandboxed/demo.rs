@@ -101,7 +101,7 @@ impl DemoTask {
     pub(crate) async fn run(mut self) {
         let mut steps = interval_at(Instant::now() + STEP, STEP);
         steps.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        for step in 0_u64.. {
+        for step in 0..u64::MAX {
             steps.tick().await;
             let now = read_clocks().at;
             self.demo.advance(now);

@@ -46,7 +46,7 @@ impl MeshStreams {
     /// Returns whether the peer was reached.
     async fn dial_back(&self, peer: PeerId) -> bool {
         let host = host_id(peer);
-        let addresses = self.target(&host).await.map(|target| target.addresses).unwrap_or_default();
+        let addresses = self.target(&host).await.map_or_default(|target| target.addresses);
         let dialled = self.opener.dial_back(peer, addresses).await;
         dialled.inspect_err(|reason| debug!(%peer, %reason, "cannot dial back")).is_ok()
     }

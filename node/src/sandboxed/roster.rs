@@ -131,7 +131,7 @@ impl Roster {
             (HostLiveness::Suspect { .. }, _) => awaited(None),
             _ => Standing::Lost,
         };
-        let facts = self.hosts.remove(host).map(|record| record.facts).unwrap_or_default();
+        let facts = self.hosts.remove(host).map_or_default(|record| record.facts);
         self.insert(host.clone(), Record { facts, expected, last_seen, standing });
     }
 

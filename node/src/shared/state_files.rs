@@ -177,7 +177,7 @@ pub(crate) fn json(content: &impl Serialize) -> Vec<u8> {
 
 /// Reads a file of the privileged process. A missing or damaged file counts as empty.
 pub(crate) fn read<T: DeserializeOwned + Default>(directory: &StateDir, name: &str) -> T {
-    read_text(directory, name).map(|content| parse(directory, name, &content)).unwrap_or_default()
+    read_text(directory, name).map_or_default(|content| parse(directory, name, &content))
 }
 
 fn read_text(directory: &StateDir, name: &str) -> Option<String> {

@@ -22,7 +22,7 @@ pub(crate) fn log(old: Option<&Tenant>, new: Option<&Tenant>) {
             }
         }
     }
-    let [old, new] = [old, new].map(|tenant| tenant.map(parts).unwrap_or_default());
+    let [old, new] = [old, new].map(|tenant| tenant.map_or_default(parts));
     for (verb, (kind, which)) in
         new.difference(&old).map(|item| ("added", item)).chain(old.difference(&new).map(|item| ("ended", item)))
     {

@@ -172,7 +172,7 @@ async fn return_to_tenant(uri: Uri) -> Result<Redirect, Refusal> {
 
 /// `GET /t/{name}`. The page uses relative addresses, so its own address must end with a slash.
 async fn add_slash(uri: Uri) -> Redirect {
-    let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    let query = uri.query().map_or_default(|query| format!("?{query}"));
     Redirect::temporary(&format!("{}/{query}", uri.path()))
 }
 

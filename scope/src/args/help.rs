@@ -26,7 +26,7 @@ pub(super) fn with_groups(program: Command) -> Command {
     for (title, names) in GROUPS {
         let _ = writeln!(template, "\n{header}{title}:{header:#}");
         for command in names.iter().filter_map(|name| program.find_subcommand(name)) {
-            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+            let about = command.get_about().map_or_default(ToString::to_string);
             let _ = writeln!(template, "  {literal}{:<11}{literal:#}  {about}", command.get_name());
         }
     }

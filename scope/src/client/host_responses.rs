@@ -173,7 +173,7 @@ pub(crate) fn note(text: &str) {
 
 /// A further parameter of a query. Empty if it has no value.
 pub(crate) fn parameter(name: &str, value: Option<impl ToString>) -> String {
-    value.map(|value| format!("&{name}={}", encoded(&value.to_string()))).unwrap_or_default()
+    value.map_or_default(|value| format!("&{name}={}", encoded(&value.to_string())))
 }
 
 /// A name from another host, for a table.

@@ -156,7 +156,7 @@ fn list(ListArgs { words, json, running }: &ListArgs) -> Result<()> {
 fn cells(site: &SiteRow) -> [String; 11] {
     // Rounding up would hide a short outage.
     let percent = |uptime: f64| format!("{}%", (uptime * 10_000.0).floor() / 100.0);
-    let status = site.status.map(|status| format!("{status} in ")).unwrap_or_default();
+    let status = site.status.map_or_default(|status| format!("{status} in "));
     let origins = Vec::from_iter(site.origins.iter().map(ToString::to_string));
     let cells = [
         Some(site.url.clone()),

@@ -229,7 +229,7 @@ fn lines(edges: &[Edge]) -> Vec<String> {
                 NAME_COLUMNS_MAX,
             ),
             fitted(&edge.socket.clone().or(port).unwrap_or_default(), NAME_COLUMNS_MAX),
-            edge.open.map(|open| open.to_string()).unwrap_or_default(),
+            edge.open.map_or_default(|open| open.to_string()),
             rate(edge.sent),
             rate(edge.received),
             edge.requests.as_ref().map_or_else(String::new, |requests| {
@@ -238,7 +238,7 @@ fn lines(edges: &[Edge]) -> Vec<String> {
             edge.requests.as_ref().filter(|requests| requests.rate > Some(0.0)).map_or_else(String::new, |requests| {
                 requests.error_percent.map_or_else(|| "unknown".to_owned(), |percent| format!("{percent:.1} %"))
             }),
-            edge.requests.as_ref().and_then(|requests| requests.p95_micros).map(latency).unwrap_or_default(),
+            edge.requests.as_ref().and_then(|requests| requests.p95_micros).map_or_default(latency),
             notes(edge),
         ]
     };
@@ -248,7 +248,7 @@ fn lines(edges: &[Edge]) -> Vec<String> {
 
 #[expect(clippy::cast_precision_loss, reason = "people see two digits")]
 fn rate(bytes: Option<u64>) -> String {
-    bytes.map(|bytes| size(bytes as f64)).unwrap_or_default()
+    bytes.map_or_default(|bytes| size(bytes as f64))
 }
 
 #[cfg(test)]

@@ -208,15 +208,15 @@ fn name(text: &str) -> String {
 }
 
 fn uptime(seconds: &str) -> String {
-    seconds.parse().map(|seconds| age(Duration::from_secs(seconds))).unwrap_or_default()
+    seconds.parse().map_or_default(|seconds| age(Duration::from_secs(seconds)))
 }
 
 fn percent(value: Option<f64>) -> String {
-    value.map(|value| format!("{value:.1} %")).unwrap_or_default()
+    value.map_or_default(|value| format!("{value:.1} %"))
 }
 
 fn bytes(value: Option<f64>) -> String {
-    value.map(size).unwrap_or_default()
+    value.map_or_default(size)
 }
 
 #[cfg(test)]

@@ -55,7 +55,7 @@ async fn silence_problem(mesh: &Mesh, problem: &Problem, duration: Option<Durati
     let until = duration.map(|duration| after(read_clocks().at, duration));
     let hosts = mesh.write(&Subject::of(problem), Decision::Silence { cause: problem.cause(), until }).await?;
     let place = place(&problem.subject, &hosts);
-    let limit = duration.map(|duration| format!(", for at most {}", precise_age(duration))).unwrap_or_default();
+    let limit = duration.map_or_default(|duration| format!(", for at most {}", precise_age(duration)));
     print_line(format_args!("{} is silenced{place} until it recovers{limit}.", problem.subject))
 }
 

@@ -34,7 +34,8 @@ pub(super) fn follow(recent: &HistoryQuery, args: &ChangesArgs) -> Result<ExitCo
         for change in responses.rows.iter().rev() {
             print_line_if_read(line(change, json))?;
         }
-        responses.explain(recent);
+        // A host that has not responded is named, but does not end the stream.
+        let _ = responses.explain(recent);
         let printed = responses.rows.into_iter().map(ChangeId::of).collect();
         print_stream(stream, filter, printed, json).await?;
         Ok(ExitCode::SUCCESS)
@@ -132,7 +133,7 @@ impl Event {
             "gap" => {
                 let gap: GapEvent = serde_json::from_str(data).ok()?;
                 let missed = gap.missed.map_or("some".to_owned(), |missed| missed.to_string());
-                let of = gap.name.map(|host| format!(" of {}", name(&host))).unwrap_or_default();
+                let of = gap.name.map_or_default(|host| format!(" of {}", name(&host)));
                 format!("{missed} changes{of} were skipped; `scope changes` lists them")
             }
             _ => return None,

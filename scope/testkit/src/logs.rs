@@ -10,10 +10,12 @@ use std::time::Duration;
 /// Number of lines that are printed of each log when its test fails.
 const TAIL_LINES: usize = 40;
 
-/// `target/debug` or `target/release`. Cargo puts programs there, and tests into its folder `deps`.
+/// `target/debug` or `target/release`. Cargo puts programs there, and tests into its folder `build/PACKAGE/HASH/out`.
 pub(crate) fn profile_directory() -> PathBuf {
     let program = std::env::current_exe().expect("/proc is mounted");
-    program.ancestors().skip(1).find(|folder| !folder.ends_with("deps")).expect("a program is in a folder").to_owned()
+    let folder = program.parent().expect("a program is in a folder");
+    let depth = if folder.ends_with("out") { 4 } else { 0 };
+    folder.ancestors().nth(depth).expect("cargo has built the program").to_owned()
 }
 
 /// `target/e2e`. It remains after the run.

@@ -152,8 +152,8 @@ impl Recorder {
         let empty = HostGraph::new(new.graph.peer.clone());
         let old_graph = old.map_or(&empty, |old| &old.graph);
         let mut changes = HostChanges {
-            life: (new.life != old.map(|old| old.life).unwrap_or_default()).then_some(new.life),
-            clock_ahead_ms: (new.clock != old.map(|old| old.clock).unwrap_or_default()).then_some(new.clock.ahead_ms),
+            life: (new.life != old.map_or_default(|old| old.life)).then_some(new.life),
+            clock_ahead_ms: (new.clock != old.map_or_default(|old| old.clock)).then_some(new.clock.ahead_ms),
             ..HostChanges::default()
         };
         for key in new.graph.changed_keys(old_graph) {

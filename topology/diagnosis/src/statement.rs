@@ -142,7 +142,7 @@ impl Statement {
     /// `client` is the name of the client, if it is known.
     pub(crate) fn of_requests(degradation: &Degradation, client: Option<&str>) -> Self {
         let code = degradation.error.filter(|code| code.is_specific());
-        let in_brackets = code.map(|code| format!(" ({})", code.with_name())).unwrap_or_default();
+        let in_brackets = code.map_or_default(|code| format!(" ({})", code.with_name()));
         if let Some(error) = degradation.error
             && let Some(cause) = cause_of(error, client)
         {

@@ -67,7 +67,7 @@ pub fn explain(excerpt: Excerpt<'_>, memory: &LogMemory) -> Vec<Explanation> {
     for group in &mut all {
         group.usual_per_hour = memory.unusual(group.first(), group.count(), excerpt.beginning);
     }
-    let last_words = excerpt.crash.map(|exit| last_words(&all, exit)).unwrap_or_default();
+    let last_words = excerpt.crash.map_or_default(|exit| last_words(&all, exit));
     if last_words.is_empty() {
         let best = unusual(&all, excerpt.now).into_iter().take(MESSAGES_MAX);
         best.map(|group| group.explanation(group.first(), group.first().kind())).collect()

@@ -70,5 +70,5 @@ impl Message<'_> {
 /// The main line of a field, which can contain a whole stack trace.
 fn main_text(field: &str) -> String {
     let lines: Vec<Line> = field.lines().map(|text| Line { text: text.to_owned(), ..Line::default() }).collect();
-    messages(&lines).first().map(|message| message.main_line.text.trim().to_owned()).unwrap_or_default()
+    messages(&lines).first().map_or_default(|message| message.main_line.text.trim().to_owned())
 }

@@ -261,7 +261,7 @@ impl Comparer<'_> {
     }
 
     fn stop(&mut self, id: &ContainerId, container: &KnownContainer) {
-        let detail = container.final_exit().map(|exit| exit.to_string()).unwrap_or_default();
+        let detail = container.final_exit().map_or_default(|exit| exit.to_string());
         self.end(id, container, ChangeKind::ContainerStopped, &detail);
     }
 
@@ -439,5 +439,5 @@ impl Comparer<'_> {
 
 /// Names an exit in the change that follows it. Empty for a failure, which has its own change.
 fn after(exit: Option<ContainerExit>) -> String {
-    exit.filter(|exit| !exit.is_failure()).map(|exit| format!("after {exit}")).unwrap_or_default()
+    exit.filter(|exit| !exit.is_failure()).map_or_default(|exit| format!("after {exit}"))
 }

@@ -146,7 +146,7 @@ impl KnownContainer {
     /// Its limit of memory, for the end of a text: ` (limit 48 MB)`.
     pub(super) fn memory_limit_note(&self) -> String {
         let limit = self.limits.as_ref().and_then(|limits| limits.memory_bytes);
-        limit.map(|bytes| format!(" (limit {})", whole_size(bytes))).unwrap_or_default()
+        limit.map_or_default(|bytes| format!(" (limit {})", whole_size(bytes)))
     }
 
     /// Whether the container has started since it was `old`. If the clock is set, the times in the facts move without a start.

@@ -105,7 +105,7 @@ impl Load<'_> {
             sum.add(&more);
             sum
         });
-        sum.map(|sum| sum.rates()).unwrap_or_default()
+        sum.map_or_default(|sum| sum.rates())
     }
 }
 

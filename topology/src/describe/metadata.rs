@@ -132,7 +132,7 @@ pub(crate) fn of_certificates(subject: &NodeSubject, cluster: &Cluster) -> Optio
 /// The rows of a node at `now`. Rows without a value are left out. If the host is silent, uptimes end at the last contact.
 pub(crate) fn rows(node: &Node, cluster: &Cluster, now: Timestamp) -> Vec<MetadataRow> {
     let entry = node.subject.peer().and_then(|peer| cluster.host(peer));
-    let clock = entry.map(|entry| entry.clock).unwrap_or_default();
+    let clock = entry.map_or_default(|entry| entry.clock);
     let until = node.life.until(now);
     let mut rows = match &node.subject {
         NodeSubject::Host { host, .. } => of_host(host, clock, until),
@@ -185,7 +185,7 @@ fn of_container(container: &Container, clock: ClockOffset, until: Timestamp) -> 
     let tag = image_tag(&container.image);
     let addresses = container.networks.values().flatten();
     let started = container.started_at.filter(|_| container.state.is_running());
-    let uptime = started.map(|at| clock.ours(at).seconds_until(until).to_string()).unwrap_or_default();
+    let uptime = started.map_or_default(|at| clock.ours(at).seconds_until(until).to_string());
     let created = if container.created_at.0 > 0 { clock.ours(container.created_at).to_string() } else { String::new() };
     let state = human(container.state);
     let health = health(container.health);

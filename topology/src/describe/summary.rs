@@ -249,7 +249,7 @@ fn of_pseudo(id: &NodeId, host: Option<&Host>) -> Labels {
         NodeId::InternetIn => ("The Internet", "Inbound connections".to_owned()),
         NodeId::InternetOut => ("The Internet", "Outbound connections".to_owned()),
         NodeId::Unknown(network, prefix) => ("Unknown hosts", format!("{network}/{prefix}")),
-        _ => ("Uncontained", host.map(|host| host.name.clone()).unwrap_or_default()),
+        _ => ("Uncontained", host.map_or_default(|host| host.name.clone())),
     };
     Labels { label: label.into(), minor, rank: id.to_string() }
 }

@@ -31,7 +31,7 @@ impl MissingMetrics {
     /// `None` if the cluster has all metrics that the search needs.
     pub(super) fn of(term: &Term, kind: ViewKind, cluster: &Cluster) -> Option<Self> {
         let terms = metric_terms(term, kind);
-        let measured = Some(Measured::in_view(kind)).filter(|_| !terms.is_empty())?;
+        let measured = (!terms.is_empty()).then_some(Measured::in_view(kind))?;
         let mut missing = Self::default();
         let hosts = cluster.hosts().map(|(_, entry)| entry);
         for entry in hosts.filter(|entry| entry.life.is_live() && !entry.has_metrics() && measured.runs_on(entry)) {

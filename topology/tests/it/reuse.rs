@@ -136,7 +136,7 @@ fn process(mix: Mix) -> impl Strategy<Value = Fact> {
                 |to| format!("-proto tcp -host-ip 0.0.0.0 -host-port 8080 -container-ip {to} -container-port 80");
             Fact::Process(Process {
                 name: if proxy_to.is_some() { "docker-proxy" } else { "app" }.into(),
-                command_line: proxy_to.map(proxy).unwrap_or_default(),
+                command_line: proxy_to.map_or_default(proxy),
                 parent: parent.into(),
                 container: (number % NAMESPACES > 0).then(|| container_id(number % NAMESPACES)),
                 netns: Some(netns_of(shared.unwrap_or(number))),

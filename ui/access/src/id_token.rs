@@ -172,7 +172,7 @@ impl IdTokenVerifier {
             || claims.preferred_username().map_or(subject.to_owned(), |name| format!("{subject} ({})", **name));
         let groups = match claims.additional_claims().0.get(groups_claim) {
             Some(Value::Array(groups)) => groups.as_slice(),
-            single => single.map(std::slice::from_ref).unwrap_or_default(),
+            single => single.map_or_default(std::slice::from_ref),
         };
         Ok(IdToken {
             id: AccessTokenId::new(time(signed_in)?, [hash[0], hash[1]]),

@@ -145,7 +145,7 @@ impl Trust {
                 if removes_other && !self.is_open {
                     return Err(EntryError::NeedsOperator);
                 }
-                (Some(asked).filter(|_| !removes_other), person.clone(), Signer::Host)
+                ((!removes_other).then_some(asked), person.clone(), Signer::Host)
             }
             Signature::Service(_) if write.is_about_monitoring() => return Err(EntryError::NeedsHost),
             Signature::Service(person) => (None, person.clone(), Signer::Service),

@@ -99,7 +99,7 @@ pub(crate) async fn finish(server: &Server) {
 
 pub(crate) fn acceptor(tls: &Tls) -> Result<TlsAcceptor, CertificateError> {
     let unusable = |error: rustls::Error| CertificateError::Unusable(error.to_string());
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = outbound::crypto_provider();
     let mut config = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(unusable)?

@@ -129,7 +129,7 @@ pub(crate) async fn create(
     if let Some(person) = person.as_ref().filter(|person| person.chars().count() > PERSON_CHARS_MAX) {
         return Err(bad_parameter("person", person, "a name has at most 64 characters"));
     }
-    let owner = person.as_ref().map(|person| format!(" for {person}")).unwrap_or_default();
+    let owner = person.as_ref().map_or_default(|person| format!(" for {person}"));
     let claims = TokenClaims { person, ..TokenClaims::new(Auth::new_id(), role, expires) };
     AuditedAction::new(&auth, &caller, "create login", &format!("{} with the level {role}{owner}", claims.id))?
         .end(Ok(()));

@@ -110,7 +110,7 @@ async fn authorize(
     let key = DelegatedKey(random_bytes());
     let nonce = session.map_or_else(|| key.public_half(), |session| session.key.renewal_nonce(session.claims.id));
     // All tenants have the same redirect address, so the state says where the browser goes from there.
-    let tenant = tenant_of(request).map(|tenant| format!(".{}", tenant.name)).unwrap_or_default();
+    let tenant = tenant_of(request).map_or_default(|tenant| format!(".{}", tenant.name));
     let url = provider.authorization_url(key, redirect, nonce, &format!("{mark}{tenant}")).await?;
     Ok(Json(SignInStart { url, key: key.reveal() }))
 }

@@ -31,7 +31,7 @@ pub(super) fn offer(Kind(id, label, role, needs_confirmation): &Kind, auth: &Aut
         AccessError::Reduced { needed } => AccessError::Reduced { needed: needed.max(Role::Exec) },
         error => error,
     });
-    let reason = refused.as_ref().map(ToString::to_string).unwrap_or_default();
+    let reason = refused.as_ref().map_or_default(ToString::to_string);
     Action { id, label, is_allowed: refused.is_none(), reason, needs_confirmation: *needs_confirmation, started: None }
 }
 

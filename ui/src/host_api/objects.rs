@@ -99,7 +99,7 @@ pub(super) async fn scale(
     Params(query): Params,
 ) -> Result<StatusCode, ApiError> {
     let object = ObjectId::of(path)?;
-    let text = query.get("replicas").map(String::as_str).unwrap_or_default();
+    let text = query.get("replicas").map_or_default(String::as_str);
     let replicas = text.parse().ok().filter(|count| *count <= REPLICAS_MAX);
     let replicas = replicas.ok_or_else(|| bad_parameter("replicas", text, "it is a number from 0 to 10000"))?;
     let resource =

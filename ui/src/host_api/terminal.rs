@@ -175,7 +175,7 @@ fn open(
 fn describe(target: &TerminalTarget) -> (&'static str, String) {
     match target {
         TerminalTarget::Exec { container, command, options } => {
-            let user = options.user.as_ref().map(|user| format!(" as {}", quoted(user))).unwrap_or_default();
+            let user = options.user.as_ref().map_or_default(|user| format!(" as {}", quoted(user)));
             ("exec", format!("{container}{user} {}", command.first().map_or("(shell)", String::as_str)))
         }
         TerminalTarget::Attach(container) => ("attach", container.clone()),

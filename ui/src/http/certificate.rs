@@ -101,7 +101,7 @@ impl Tls {
 
 /// Year, month and day of a time.
 fn date(time: Timestamp) -> (i32, u8, u8) {
-    let date = time.to_zoned(TimeZone::UTC).date();
+    let date = time.to_zoned_datetime(TimeZone::UTC).date();
     (date.year().into(), date.month().unsigned_abs(), date.day().unsigned_abs())
 }
 

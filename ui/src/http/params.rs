@@ -28,7 +28,7 @@ impl<S: Sync> FromRequestParts<S> for Params {
 
 /// All parameters of a query. A query that cannot be parsed counts as empty.
 pub(crate) fn query_of(uri: &Uri) -> BTreeMap<String, String> {
-    Query::try_from_uri(uri).map(|Query(params)| params).unwrap_or_default()
+    Query::try_from_uri(uri).map_or_default(|Query(params)| params)
 }
 
 /// Whether the query contains a flag, as in `?follow`, `?follow=1` or `?follow=true`.

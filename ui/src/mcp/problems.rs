@@ -64,7 +64,7 @@ pub(super) async fn problems(api: ApiClient, query: ProblemsQuery) -> Result<Val
         return Err(ToolError::NoOutage);
     }
     let described = problems.iter().enumerate().map(async |(position, problem)| {
-        let api = Some(&api).filter(|_| position < QUOTED_MAX);
+        let api = (position < QUOTED_MAX).then_some(&api);
         describe_problem(problem, &describe_differences(api, &problem.differences).await)
     });
     let new_errors = describe_differences(Some(&api), &new_errors[..new_errors.len().min(QUOTED_MAX)]);

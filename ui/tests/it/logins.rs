@@ -154,7 +154,7 @@ async fn one_port_speaks_http_and_https() {
     let host = start(HostOptions { tls: Some(tls), ..HostOptions::default() }).await;
     assert_eq!(host.served.get("/healthz").await.status.as_u16(), 200);
 
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = outbound::crypto_provider();
     let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().expect("versions");
     let config = config.with_root_certificates(roots).with_no_client_auth();
     let stream = TcpStream::connect(host.served.address).await.expect("the server listens");

@@ -1,5 +1,7 @@
 //! Configuration of libp2p: the protocols on a connection, and the limits.
 
+#![expect(unreachable_code, reason = "`derive(NetworkBehaviour)` converts events of the type `Infallible`")]
+
 use std::time::Duration;
 
 use libp2p::allow_block_list::{self, BlockedPeers};

@@ -30,8 +30,8 @@ pub(super) struct NeighbourRings {
 pub(super) fn ring_positions(peer: PeerId) -> RingPositions {
     let hash = Sha256::new().chain_update(DOMAIN).chain_update(peer.as_bytes()).finalize();
     let mut places = RingPositions::default();
-    for (place, bytes) in places.iter_mut().zip(hash.chunks_exact(8)) {
-        *place = bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte));
+    for (place, bytes) in places.iter_mut().zip(hash.as_chunks().0) {
+        *place = u64::from_be_bytes(*bytes);
     }
     places
 }

@@ -23,7 +23,7 @@ pub use self::url::{InvalidServiceUrl, ServiceUrl};
 pub use ::url::Url;
 pub use mail::{InvalidMailUrl, Mailer};
 pub use proxy::{Proxy, ProxyError, TunnelError};
-pub use tls::{TlsClient, TlsConfigError, TlsError, TlsVerifier, keep_system_certificates};
+pub use tls::{TlsClient, TlsConfigError, TlsError, TlsVerifier, crypto_provider, keep_system_certificates};
 pub use webhook::{Webhook, fetch};
 
 /// The value of the header `User-Agent` in all requests.

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
@@ -26,6 +26,15 @@ const AUTHORITIES_OF_HOST: [&str; 3] = [
     "/proc/1/root/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
     "/proc/1/root/var/lib/ca-certificates/ca-bundle.pem",
 ];
+
+/// The algorithms of all TLS clients and servers in scope. They have no post-quantum key exchange.
+#[expect(
+    deprecated,
+    reason = "libp2p needs `ring` too, and `aws-lc-rs` would be a second library of cryptography in C"
+)]
+pub fn crypto_provider() -> Arc<CryptoProvider> {
+    Arc::new(ring::default_provider())
+}
 
 /// Decides whether the certificate of a server is trusted.
 pub type TlsVerifier = Arc<dyn ServerCertVerifier>;
@@ -83,7 +92,7 @@ impl TlsClient {
             Some(ip) => ip.into(),
             None => host.to_owned().try_into().map_err(|_| TlsConfigError::ServerName(host.to_owned()))?,
         };
-        let config = ClientConfig::builder_with_provider(ring::default_provider().into())
+        let config = ClientConfig::builder_with_provider(crypto_provider())
             .with_safe_default_protocol_versions()
             .expect("ring supports the default versions")
             .dangerous()
@@ -158,7 +167,7 @@ impl Verifier {
         let fingerprints = trusted.iter().map(fingerprint).collect();
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(trusted);
-        Verifier { roots, fingerprints, algorithms: ring::default_provider().signature_verification_algorithms }
+        Verifier { roots, fingerprints, algorithms: crypto_provider().signature_verification_algorithms }
     }
 }
 

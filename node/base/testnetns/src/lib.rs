@@ -21,7 +21,7 @@ fn loopback_up() {
     const LOOPBACK_INDEX: u32 = 1;
     let words = [32, RTM_NEWLINK | REQUEST_AND_ACK, 1, 0, 0, LOOPBACK_INDEX, IFF_UP, IFF_UP];
     let message: Vec<u8> = words.into_iter().flat_map(u32::to_ne_bytes).collect();
-    let netlink = netlink_sys::Socket::new(netlink_sys::protocols::NETLINK_ROUTE).expect("a socket");
+    let netlink = netlink_sys::Socket::new(libc::NETLINK_ROUTE).expect("a socket");
     netlink.send_to(&message, &netlink_sys::SocketAddr::new(0, 0), 0).expect("the kernel reads it");
     let (response, _) = netlink.recv_from_full().expect("a response");
     assert_eq!(response[16..20], [0; 4], "the kernel's response to lo up");

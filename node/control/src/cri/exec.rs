@@ -80,7 +80,7 @@ fn process(mut spec: Value, request: &ExecRequest, mark: &str) -> Result<Vec<u8>
     };
     let ExecRequest { command, options, tty, .. } = request;
     let command = if command.is_empty() { default_shell() } else { command.clone() };
-    let mut variables = process.get_mut("env").and_then(Value::as_array_mut).map(std::mem::take).unwrap_or_default();
+    let mut variables = process.get_mut("env").and_then(Value::as_array_mut).map_or_default(std::mem::take);
     for (name, value) in request.variables(mark) {
         variables.retain(|old| old.as_str().and_then(|old| old.split('=').next()) != Some(name));
         variables.push(format!("{name}={value}").into());
@@ -203,7 +203,7 @@ impl Command {
             container_id: self.container_id.clone(),
             stdin: stdin.path(),
             stdout: stdout.path(),
-            stderr: stderr.as_ref().map(Fifo::path).unwrap_or_default(),
+            stderr: stderr.as_ref().map_or_default(Fifo::path),
             terminal: self.size.is_some(),
             spec: Some(Any { type_url: PROCESS_TYPE.to_owned(), value: process }),
             exec_id: self.exec_id.clone(),

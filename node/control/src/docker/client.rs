@@ -15,7 +15,7 @@ use hyper::header::{CONNECTION, CONTENT_TYPE, UPGRADE};
 use hyper::upgrade::Upgraded;
 use hyper::{Method, Request, Response, StatusCode, Version};
 use hyper_util::rt::TokioIo;
-use probe::docker::{DockerEndpoint, error_message, exchange, limited_exchange};
+use probe::docker::{DockerEndpoint, error_message, exchange, limited_exchange, unversioned_path};
 use secrets::masked;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -98,8 +98,9 @@ impl DockerClient {
     }
 
     async fn send_for_bollard(self, request: BollardRequest) -> Result<Response<Incoming>, Error> {
+        let path = unversioned_path(&request).parse()?;
         let (mut head, body) = request.into_parts();
-        head.uri = head.uri.path_and_query().cloned().map(Into::into).unwrap_or_default();
+        head.uri = path;
         let request =
             Request::from_parts(head, Full::new(body.collect().await.map_err(std::io::Error::other)?.to_bytes()));
         let response = limited_exchange(&self.endpoint, self.user, request, SHORT_RESPONSE_BYTES_MAX).await;
@@ -146,7 +147,7 @@ impl DockerClient {
         prepare: impl FnOnce(&mut Request<Full<Bytes>>),
     ) -> Result<Response<Incoming>, ControlError> {
         let DockerRequest { method, path, body, limit } = request;
-        let body = body.map(|body| Bytes::from(body.to_string())).unwrap_or_default();
+        let body = body.map_or_default(|body| Bytes::from(body.to_string()));
         let http =
             Request::builder().method(method).uri(path).header(CONTENT_TYPE, "application/json").body(Full::new(body));
         let mut http = http.map_err(|error| self.failed(&error))?;

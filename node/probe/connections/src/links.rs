@@ -2,8 +2,8 @@
 //! (veth(4)). One end is an interface of the host, and the other end is in the container. Other containers have a subinterface
 //! of the host's network card.
 
+use libc::NETLINK_ROUTE;
 use netlink_packet_core::{NLM_F_DUMP, NLM_F_REQUEST, NlasIterator};
-use netlink_sys::protocols::NETLINK_ROUTE;
 use topology::Netns;
 
 use super::netlink::{self, DumpExtent, DumpProgress, HEADER_BYTES, MalformedPayload, NetlinkError, write_header};

@@ -96,7 +96,7 @@ pub struct DumpProgress {
 /// # Errors
 /// [`NetlinkError`]. `items` is then unchanged.
 pub fn dump<T>(
-    protocol: isize,
+    protocol: i32,
     requests: &[Vec<u8>],
     limit: usize,
     items: &mut Vec<T>,
@@ -118,7 +118,7 @@ pub fn dump<T>(
 
 /// Makes one attempt on a new socket, because only closing the socket can stop a dump. `None` if the dump is incomplete.
 fn try_dump<T>(
-    protocol: isize,
+    protocol: i32,
     requests: &[Vec<u8>],
     len_max: usize,
     items: &mut Vec<T>,
@@ -161,7 +161,7 @@ pub struct NetlinkDatagram<'a> {
 
 impl NetlinkSocket {
     /// Opens a socket for requests. [`receive`](Self::receive) waits for the response.
-    pub fn open(protocol: isize) -> Result<Self, Errno> {
+    pub fn open(protocol: i32) -> Result<Self, Errno> {
         let socket = with_errno(netlink_sys::Socket::new(protocol))?;
         set_socket_timeout(&socket, Timeout::Recv, Some(RESPONSE_TIMEOUT))?;
         Ok(Self { socket, buffer: vec![0; DATAGRAM_BYTES_MAX].into() })
@@ -170,9 +170,9 @@ impl NetlinkSocket {
     /// Opens a socket for events. [`receive`](Self::receive) does not wait. `queue_bytes` is the buffer size for events that
     /// wait to be read. The kernel uses up to twice as much memory. Without `CAP_NET_ADMIN`, the system limits the size
     /// (`rmem_max`).
-    pub fn open_for_events(protocol: isize, queue_bytes: usize) -> Result<Self, Errno> {
-        let mut netlink = Self::open(protocol)?;
-        with_errno(netlink.socket.set_non_blocking(true))?;
+    pub fn open_for_events(protocol: i32, queue_bytes: usize) -> Result<Self, Errno> {
+        let netlink = Self::open(protocol)?;
+        with_errno(netlink.socket.set_nonblocking(true))?;
         // Errors are ignored, because the socket also works with a smaller queue. It then loses more events, but reports the
         // losses.
         let _ = set_socket_recv_buffer_size_force(&netlink, queue_bytes)

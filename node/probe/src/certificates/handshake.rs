@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use certificates::{AnyCertificate, parse};
 use flows::CERTIFICATE_CLIENT;
-use rustls::crypto::ring;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection};
 use socket2::{Domain, Socket, Type};
@@ -29,7 +28,7 @@ fn shake_hands(
     observer: Arc<AnyCertificate>,
 ) -> Result<(), Box<dyn std::error::Error>> {
     let builder =
-        ClientConfig::builder_with_provider(ring::default_provider().into()).with_safe_default_protocol_versions()?;
+        ClientConfig::builder_with_provider(outbound::crypto_provider()).with_safe_default_protocol_versions()?;
     let config = builder.dangerous().with_custom_certificate_verifier(observer).with_no_client_auth();
     let name = name.map_or(Ok(server.ip().into()), |name| ServerName::try_from(name.to_owned()))?;
     let mut tls = ClientConnection::new(config.into(), name)?;

@@ -107,7 +107,7 @@ pub(super) fn container(
     let limits = info.spec.as_ref().map(|spec| limits(&spec.linux["resources"]));
     let process = info.spec.unwrap_or_default().process;
     let metadata = listed.metadata.clone().unwrap_or_default();
-    let names = pod.map(|pod| pod.names.clone()).unwrap_or_default();
+    let names = pod.map_or_default(|pod| pod.names.clone());
     let image = image_of(listed, images);
     let (program, arguments) = process.args.split_first().unzip();
     let mut container = fact::Container {
@@ -128,15 +128,15 @@ pub(super) fn container(
         oom_killed: status.is_some_and(|status| status.reason == "OOMKilled"),
         limits,
         restart_count: metadata.attempt.into(),
-        hostname: pod.map(|pod| pod.hostname.clone()).unwrap_or_default(),
-        network_mode: pod.map(|pod| pod.network_mode.clone()).unwrap_or_default(),
+        hostname: pod.map_or_default(|pod| pod.hostname.clone()),
+        network_mode: pod.map_or_default(|pod| pod.network_mode.clone()),
         runtime: config.runtime.to_string(),
         init_pid: Some(info.pid).filter(|pid| *pid > 0),
         ..fact::Container::new(id)
     };
     let omitted = &mut container.omitted;
     (container.ports, omitted.ports) = ports_in(status.and_then(|status| status.annotations.get(CONTAINER_PORTS)));
-    (container.mounts, omitted.mounts) = mounts(status.map(|status| status.mounts.as_slice()).unwrap_or_default());
+    (container.mounts, omitted.mounts) = mounts(status.map_or_default(|status| status.mounts.as_slice()));
     (container.labels, omitted.labels) = with_names(&listed.labels, &names, (POD_CONTAINER, &metadata.name));
     (container.env, omitted.env) = env(&process.env, config.variables);
     container.setting_hashes =
@@ -199,7 +199,7 @@ fn image_name<'a>(listed: &'a Container, image: Option<&'a Image>) -> &'a str {
 /// Parses ports from JSON.
 fn ports_in(text: Option<&String>) -> (Vec<Port>, usize) {
     let all: Option<Vec<PodPort>> = text.and_then(|text| serde_json::from_str(text).ok());
-    all.map(|all| ports(&all)).unwrap_or_default()
+    all.map_or_default(|all| ports(&all))
 }
 
 /// Converts ports, and sorts them. A port is published if it has a port on the host. Also returns the number of ports that

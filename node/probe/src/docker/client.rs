@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use bollard::errors::Error;
 use bollard::models::{ContainerInspectResponse, ContainerStatsResponse, ContainerSummary, EventMessage, ImageInspect};
-use bollard::query_parameters::{EventsOptions, ListContainersOptions, StatsOptions};
+use bollard::query_parameters::{EventsOptions, InspectImageOptions, ListContainersOptions, StatsOptions};
 use bollard::{API_DEFAULT_VERSION, BollardRequest, Docker};
-use bytes::Bytes;
 use futures_util::future::select_ok;
 use futures_util::stream::BoxStream;
 use futures_util::{FutureExt as _, StreamExt as _, TryFutureExt as _};
@@ -49,7 +48,8 @@ impl DaemonClient {
             let is_podman = Arc::clone(&seen);
             async move {
                 let stream = limits.apply(connect(&endpoint, user).await?);
-                let response = send(stream, path_only(&request)?).await?;
+                // All requests of the probe only read, so they have no body.
+                let response = send(stream, Request::get(unversioned_path(&request)).body(Full::default())?).await?;
                 if response.headers().contains_key("libpod-api-version") {
                     is_podman.store(true, Ordering::Relaxed);
                 }
@@ -94,7 +94,7 @@ impl DaemonClient {
     }
 
     pub(super) async fn image(&self, id: &ImageId) -> Result<ImageInspect, Error> {
-        without_unknown(self.docker.inspect_image(id.as_str()).await)
+        without_unknown(self.docker.inspect_image(id.as_str(), None::<InspectImageOptions>).await)
     }
 
     /// The events that the probe uses, beginning at `since` (time since 1970). `patience` is the time limit for the start of the response,
@@ -135,10 +135,11 @@ pub(crate) async fn get_json(endpoint: &DockerEndpoint, path: &str) -> Result<Va
     timeout(TIMEOUT, read).await.unwrap_or_else(|_| Err("Docker does not respond".to_owned()))
 }
 
-/// The same request with only a path as its address, as the daemon expects it. All requests of the probe only read, so they have no body.
-fn path_only(request: &BollardRequest) -> Result<Request<Full<Bytes>>, Error> {
+/// The path and query of a request, without the version of the API that bollard puts first. A daemon refuses a version that is newer than
+/// its own or too old, and responds to a request without one in its own version.
+pub fn unversioned_path(request: &BollardRequest) -> &str {
     let path = request.uri().path_and_query().map_or("/", |path| path.as_str());
-    Ok(Request::get(path).body(Full::default())?)
+    path.strip_prefix(&format!("/v{API_DEFAULT_VERSION}")).unwrap_or(path)
 }
 
 /// Returns the response if its status is a success. Otherwise, returns an error with a short message. Without this, the message would be
@@ -152,7 +153,7 @@ async fn successful(response: Response<Incoming>) -> Result<Response<Incoming>, 
     Err(Error::DockerResponseServerError { status_code: status.as_u16(), message })
 }
 
-/// Leaves out the values that bollard does not know, such as podman's state `stopped`. Without this, one unknown value in one container
+/// Leaves out the values that bollard does not know, such as podman's state `initialized`. Without this, one unknown value in one container
 /// would make the whole list unreadable.
 ///
 /// # Errors
@@ -207,7 +208,7 @@ mod tests {
     fn only_the_unknown_values_of_a_response_are_left_out() {
         let list = r#"[
             {"Id":"a","State":"running"},
-            {"Id":"b","State":"stopped","Status":"Exited (3) 1 second ago"},
+            {"Id":"b","State":"initialized","Status":"Initialized"},
             {"Id":"c","Ports":[{"PrivatePort":1,"Type":"icmp"},{"PrivatePort":2,"Type":"tcp"}]},
             7
         ]"#;
@@ -217,7 +218,7 @@ mod tests {
         assert!(list[0].state.is_some() && list[1].state.is_none() && list[1].status.is_some(), "{list:?}");
         assert_eq!(list[2].ports.iter().flatten().map(|port| port.private_port).collect::<Vec<_>>(), [2]);
 
-        let container = r#"{"Id":"a","State":{"Status":"stopped","ExitCode":3},"HostConfig":{"NetworkMode":"none","Isolation":"?"},
+        let container = r#"{"Id":"a","State":{"Status":"initialized","ExitCode":3},"HostConfig":{"NetworkMode":"none","Isolation":"?"},
             "GraphDriver":{"Name":"vfs","Data":null}}"#;
         let container: ContainerInspectResponse = read(container).expect("a container");
         assert_eq!(container.state.and_then(|state| state.exit_code), Some(3));

@@ -133,7 +133,7 @@ impl Probe {
             Fact::Image(image) if image.id.as_str() == IMAGE => Some(image),
             _ => None,
         });
-        image.map(|Image { tags, .. }| tags.iter().map(String::as_str).collect()).unwrap_or_default()
+        image.map_or_default(|Image { tags, .. }| tags.iter().map(String::as_str).collect())
     }
 
     async fn status(&mut self, want: SourceState) -> SourceStatus {

@@ -2,7 +2,7 @@
 //! have to list all interfaces in each round. A host has one interface for each container, so that list is expensive.
 
 use connections::netlink::NetlinkSocket;
-use netlink_sys::protocols::NETLINK_ROUTE;
+use libc::NETLINK_ROUTE;
 use rustix::io::Errno;
 
 /// `RTNLGRP_IPV4_IFADDR` and `RTNLGRP_IPV6_IFADDR` of `linux/rtnetlink.h`.

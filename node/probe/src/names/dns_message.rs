@@ -210,7 +210,8 @@ mod tests {
             5,
             RData::AAAA(AAAA::from("2001:db8::1".parse::<std::net::Ipv6Addr>().unwrap())),
         );
-        let text = Record::from_rdata(name("a.test"), 5, RData::TXT(TXT::new(vec!["x".to_owned()])));
+        let text =
+            Record::from_rdata(name("a.test"), 5, RData::TXT(TXT::try_new([b"x".to_vec()].into_iter()).unwrap()));
         let mut chaos = a("a.test", [192, 0, 2, 1], 5);
         chaos.dns_class = DNSClass::CH;
         let cases = [

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 
 use connections::netlink;
 use connections::netlink::{HEADER_BYTES, MalformedPayload, attributes};
+use libc::NETLINK_NETFILTER;
 use netlink_packet_core::{NLM_F_DUMP, NLM_F_REQUEST};
-use netlink_sys::protocols::NETLINK_NETFILTER;
 use probe_base::kernel_file;
 use topology::model::fact::ChangeDetail;
 

@@ -141,7 +141,7 @@ impl MeshClocks {
     }
 
     pub(super) fn offset(&self, host: &HostId) -> ClockOffset {
-        self.measurement(host).map(ClockMeasurement::offset).unwrap_or_default()
+        self.measurement(host).map_or_default(ClockMeasurement::offset)
     }
 
     /// Adds the offsets and the problems to a report, and logs new problems. Forgets the hosts that have left the cluster.

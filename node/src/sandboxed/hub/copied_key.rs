@@ -83,7 +83,7 @@ impl CopiedKey {
         } else if !conflict.keeps_key() && age(now) <= NEW_KEY_AGE_MAX {
             self.needs_new_key = true;
         } else {
-            let at = address.map(|address| format!(" ({address})")).unwrap_or_default();
+            let at = address.map_or_default(|address| format!(" ({address})"));
             let which = if conflict.keeps_key() { "the other" } else { "this" };
             let problem = format!(
                 "another machine uses this peer's key{at}, because a state directory was copied: restart scope on {which} \

@@ -103,7 +103,7 @@ fn discovery_names(discovery: &DiscoveryStatus) -> Vec<DiscoveryNameReport> {
 fn row(is_self: bool, peer: &PeerStatus, host_id: &HostId, cluster: &Cluster) -> PeerReport {
     PeerReport {
         id: host_id.clone(),
-        host: cluster.host(host_id).map(|entry| entry.graph.host.name.clone()).unwrap_or_default(),
+        host: cluster.host(host_id).map_or_default(|entry| entry.graph.host.name.clone()),
         addresses: peer.addresses.clone(),
         agent: peer.agent.clone(),
         life: match peer.life {

@@ -140,7 +140,7 @@ impl DirectNetwork {
 
     /// The addresses through which earlier runs have joined.
     pub(super) fn worked_earlier(&self) -> Vec<SocketAddr> {
-        self.history.as_ref().map(|history| history.addresses.clone()).unwrap_or_default()
+        self.history.as_ref().map_or_default(|history| history.addresses.clone())
     }
 
     /// Follows the links and the failed attempts to connect.

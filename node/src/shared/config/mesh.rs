@@ -30,5 +30,5 @@ pub struct MeshConfig {
 }
 
 serde_conv!(AllowedNetworks, UntrustedAddresses, UntrustedAddresses::allowed, |allowed: Option<Vec<IpNet>>| {
-    Ok::<_, Infallible>(allowed.map(UntrustedAddresses::public_except).unwrap_or_default())
+    Ok::<_, Infallible>(allowed.map_or_default(UntrustedAddresses::public_except))
 });

@@ -10,11 +10,11 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use bollard::errors::Error;
 use bollard::models::ContainerCreateBody;
 use bollard::query_parameters::{
-    CreateContainerOptionsBuilder, CreateImageOptionsBuilder, InspectContainerOptions, LogsOptionsBuilder,
-    RemoveContainerOptionsBuilder, RemoveImageOptions, RenameContainerOptionsBuilder, StartContainerOptions,
-    StopContainerOptions,
+    CreateContainerOptionsBuilder, CreateImageOptionsBuilder, InspectContainerOptions, InspectImageOptions,
+    LogsOptionsBuilder, RemoveContainerOptionsBuilder, RemoveImageOptions, RenameContainerOptionsBuilder,
+    StartContainerOptions, StopContainerOptions,
 };
-use bollard::{API_DEFAULT_VERSION, Docker, body_try_stream};
+use bollard::{Docker, body_try_stream};
 use futures_util::TryStreamExt as _;
 use node::probe::cgroup;
 use node::probe::docker::{DockerEndpoint, without_unknown};
@@ -29,8 +29,8 @@ use super::options::state_dir_argument;
 /// The usual sockets of Docker and podman.
 const SOCKETS: [&str; 2] = ["/var/run/docker.sock", "/run/podman/podman.sock"];
 
-/// Time limit of a request, in seconds. A slow disk may need this long to store the image.
-const TIMEOUT_SECONDS: u64 = 120;
+/// Time limit of a request. A slow disk may need this long to store the image.
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Time limit of the search for the container of a peer, for each socket. The socket can belong to another program,
 /// which may never respond.
@@ -133,7 +133,9 @@ impl ContainerDaemon {
             _ => anyhow!("cannot open {path}: {error}"),
         })?;
         let path = socket.to_str().with_context(|| format!("{path} is not UTF-8"))?;
-        Ok(Self { client: Docker::connect_with_unix(path, TIMEOUT_SECONDS, API_DEFAULT_VERSION)? })
+        // This constructor names no version of the API, so the daemon uses its own.
+        let client = Docker::connect_with_host(&format!("unix://{path}"))?;
+        Ok(Self { client: client.with_timeout(TIMEOUT) })
     }
 
     /// # Errors
@@ -169,7 +171,7 @@ impl ContainerDaemon {
     }
 
     pub(super) async fn has_image(&self, name: &str) -> Result<bool> {
-        let image = if_exists(self.client.inspect_image(name).await);
+        let image = if_exists(self.client.inspect_image(name, None::<InspectImageOptions>).await);
         Ok(image.context("the container runtime does not describe its images")?.is_some())
     }
 
@@ -196,13 +198,13 @@ impl ContainerDaemon {
         let created = self.client.create_container(Some(options), request).await;
         created.context("the container runtime cannot create the container")?;
         let started = self.client.start_container(name, None::<StartContainerOptions>).await;
-        started.context("the container runtime cannot start the container")
+        started.map(drop).context("the container runtime cannot start the container")
     }
 
     /// Starts a container that was stopped.
     pub(super) async fn start_again(&self, container: &FoundContainer) -> Result<()> {
         let started = self.client.start_container(&container.id, None::<StartContainerOptions>).await;
-        started.with_context(|| format!("the container runtime cannot start {}", container.name))
+        started.map(drop).with_context(|| format!("the container runtime cannot start {}", container.name))
     }
 
     pub(super) async fn rename(&self, container: &FoundContainer, name: &str) -> Result<()> {
@@ -214,7 +216,7 @@ impl ContainerDaemon {
     /// Asks the program in the container to end. The daemon kills it after ten seconds, and does not start it again.
     pub(crate) async fn stop(&self, container: &FoundContainer) -> Result<()> {
         let stopped = self.client.stop_container(&container.id, None::<StopContainerOptions>).await;
-        stopped.with_context(|| format!("the container runtime cannot stop {}", container.name))
+        stopped.map(drop).with_context(|| format!("the container runtime cannot stop {}", container.name))
     }
 
     /// Stops and removes a container, and its image if that is not `needed_image`.

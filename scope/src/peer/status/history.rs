@@ -30,6 +30,6 @@ fn state(FileState { known_since, bytes, bytes_max, problem }: FileState) -> Str
     let nothing = if problem.is_none() { "nothing yet" } else { "unavailable" };
     let reach =
         known_since.map_or(nothing.to_owned(), |time| format!("since {}", topology::Timestamp(time.0 / 1000 * 1000)));
-    let problem = problem.map(|problem| format!("; {}", printable_text(&problem))).unwrap_or_default();
+    let problem = problem.map_or_default(|problem| format!("; {}", printable_text(&problem)));
     format!("{reach}, {} of {}{problem}", whole_size(bytes), whole_size(bytes_max))
 }

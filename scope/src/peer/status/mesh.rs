@@ -65,7 +65,7 @@ fn row(peer: &PeerReport) -> PeerTableRow {
     [
         if peer.host.is_empty() { "(no name yet)".into() } else { printable_name(&peer.host) },
         format!("…{}", &id[id.len().saturating_sub(ID_CHARS)..]),
-        mesh_address(peer).map(|address| address.to_string()).unwrap_or_default(),
+        mesh_address(peer).map_or_default(|address| address.to_string()),
         match peer.life {
             ReportedLiveness::Live => "live".to_owned(),
             ReportedLiveness::Suspect => format!("suspect, last heard {silence} ago"),
@@ -77,7 +77,7 @@ fn row(peer: &PeerReport) -> PeerTableRow {
             (0, _) => String::new(),
             (lag, _) => format!("{lag} versions behind"),
         },
-        peer.link.and_then(|link| link.rtt).map(|rtt| format!("{:.1} ms", rtt.as_secs_f64() * 1e3)).unwrap_or_default(),
+        peer.link.and_then(|link| link.rtt).map_or_default(|rtt| format!("{:.1} ms", rtt.as_secs_f64() * 1e3)),
     ]
 }
 

@@ -53,7 +53,7 @@ impl CertificateAuthority {
     /// The present year is 0.
     fn issue_for_years(&self, addresses: &[Ipv4Addr], years: Range<i32>) -> ui::Tls {
         let names = Vec::from_iter(addresses.iter().map(Ipv4Addr::to_string));
-        let year = i32::from(Timestamp::now().to_zoned(TimeZone::UTC).year());
+        let year = i32::from(Timestamp::now().to_zoned_datetime(TimeZone::UTC).year());
         let mut parameters = CertificateParams::new(names).expect("an address is a valid name");
         parameters.not_before = date_time_ymd(year + years.start, 1, 1);
         parameters.not_after = date_time_ymd(year + years.end, 1, 1);
@@ -66,7 +66,11 @@ impl CertificateAuthority {
     pub(crate) fn agent(&self, config: Config) -> Agent {
         let mut roots = RootCertStore::empty();
         roots.add(self.0.der().clone()).expect("the certificate is valid");
-        let tls = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+        let tls = ClientConfig::builder_with_provider(outbound::crypto_provider())
+            .with_safe_default_protocol_versions()
+            .expect("the default versions have algorithms")
+            .with_root_certificates(roots)
+            .with_no_client_auth();
         let connector = ().chain(TcpConnector::default()).chain(TlsConnector(Arc::new(tls)));
         Agent::with_parts(config, connector, DefaultResolver::default())
     }

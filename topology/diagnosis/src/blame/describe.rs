@@ -263,7 +263,7 @@ impl<'g> Description<'g> {
         affected.extend(members.clone());
         if severity == Severity::Critical {
             // The clients of a lost host are those of its workloads.
-            let lost = Some(self.node).filter(|_| self.lead.statement.kind == Kind::HostLost);
+            let lost = (self.lead.statement.kind == Kind::HostLost).then_some(self.node);
             let workloads = lost
                 .into_iter()
                 .flat_map(|host| &host.clients)
@@ -307,7 +307,7 @@ impl<'g> Description<'g> {
             host: replica.and_then(|replica| replica.host.clone()),
             container: replica.and_then(|replica| replica.container.clone()),
         };
-        PathStep { endpoint, impact: effect.map(|effect| cut(effect.statement.predicate.clone())).unwrap_or_default() }
+        PathStep { endpoint, impact: effect.map_or_default(|effect| cut(effect.statement.predicate.clone())) }
     }
 
     /// The shortest way from a node to each client that is affected.

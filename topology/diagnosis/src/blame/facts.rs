@@ -105,7 +105,7 @@ impl<'a> Facts<'a> {
     pub(super) fn container_of(&self, endpoint: &SymptomEndpoint) -> Option<Replica<'a>> {
         let host = self.host_of(endpoint)?;
         let container = host.graph.containers.get(endpoint.container.as_ref()?)?;
-        Some(Replica { host, container }).filter(|_| !is_sandbox(container))
+        (!is_sandbox(container)).then_some(Replica { host, container })
     }
 
     /// The container of an endpoint, or its successor on the same host.

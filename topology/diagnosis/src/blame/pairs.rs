@@ -26,7 +26,7 @@ pub(super) fn findings(facts: &Facts<'_>, others: &[Finding]) -> Vec<Finding> {
     };
     let of_symptom = |symptom: &Symptom| match &symptom.kind {
         SymptomKind::Stalled { other, is_client, stall } => {
-            Some(of_stall(symptom, other, *is_client, *stall)).filter(|_| facts.lost_with(other).is_none())
+            facts.lost_with(other).is_none().then_some(of_stall(symptom, other, *is_client, *stall))
         }
         SymptomKind::TrafficAnomaly { server, anomaly: Anomaly::Ended, .. }
             if fails_elsewhere(&symptom.subject, server) =>

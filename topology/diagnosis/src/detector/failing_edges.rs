@@ -342,7 +342,7 @@ impl Streak {
                 )
             }
         };
-        let server_host = known.map(|known| known.host_name.clone()).unwrap_or_default();
+        let server_host = known.map_or_default(|known| known.host_name.clone());
         FailingEdge {
             failure: self.failure,
             destination,

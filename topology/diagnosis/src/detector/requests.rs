@@ -191,7 +191,7 @@ impl Requests {
     fn take(&mut self, exchange: &Exchange<'_>, now: Duration) {
         let Exchange { own, direction, other, port, protocol, counts, .. } = exchange;
         // The past belongs to the workload, on whichever host it runs.
-        let other_name = other.as_ref().map(|other| other.name.clone()).unwrap_or_default();
+        let other_name = other.as_ref().map_or_default(|other| other.name.clone());
         let key = CallKey { own: own.name.clone(), direction: *direction, other: other_name, port: *port };
         let is_new = !self.calls.contains_key(&key);
         if is_new && self.is_full() {

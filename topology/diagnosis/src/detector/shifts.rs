@@ -96,7 +96,7 @@ impl Shifts {
     fn add(&mut self, subject: SymptomEndpoint, shift: Shift) {
         if self.all.len() >= SUBJECTS_MAX && !self.all.contains_key(&subject.name) {
             let oldest = self.all.iter().min_by_key(|(_, (_, shifts))| shifts.last().map(|shift| shift.at));
-            let oldest = oldest.map(|(name, _)| name.clone()).unwrap_or_default();
+            let oldest = oldest.map_or_default(|(name, _)| name.clone());
             self.all.remove(&oldest);
         }
         let (_, shifts) = self.all.entry(subject.name.clone()).or_insert((subject, Vec::new()));

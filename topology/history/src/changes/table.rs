@@ -132,7 +132,7 @@ impl ChangeStore {
     /// position. A position from before a restart of this peer returns all changes since the restart.
     #[must_use]
     pub fn changes_after(&self, after: Option<u64>) -> RecentChanges {
-        self.table.lock().state.as_ref().map(|state| state.log.after(after)).unwrap_or_default()
+        self.table.lock().state.as_ref().map_or_default(|state| state.log.after(after))
     }
 }
 

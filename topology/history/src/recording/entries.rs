@@ -80,7 +80,7 @@ fn decode((key, value): Entry<'_>) -> Option<FactChange> {
 }
 
 fn put_fact(bytes: &mut Vec<u8>, key: &FactKey, fact: Option<&Fact>) {
-    put_entry(bytes, (key.to_string().as_bytes(), &fact.map(codec::encode).unwrap_or_default()));
+    put_entry(bytes, (key.to_string().as_bytes(), &fact.map_or_default(codec::encode)));
 }
 
 fn put_entry(bytes: &mut Vec<u8>, (key, value): Entry<'_>) {

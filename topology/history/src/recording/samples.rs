@@ -75,15 +75,15 @@ pub(super) struct Sample {
 impl Sample {
     /// `others` are the other hosts with the numbers of their sessions.
     pub(super) fn of<'a>(own: Option<&HostEntry>, others: impl Iterator<Item = (i64, &'a HostEntry)>) -> Self {
-        let (containers, processes, flows) = own.map(|own| own.metrics.newest()).unwrap_or_default();
+        let (containers, processes, flows) = own.map_or_default(|own| own.metrics.newest());
         let summary =
             |host: &HostEntry| host.summary.map(|summary| MetricSummary { at: host.clock.ours(summary.at), ..summary });
         let host = own.and_then(|own| own.metrics.host().next_back());
         Self {
             host: host.map_or_else(|| summary_table([].into_iter()), host_table),
-            containers: containers.zip(own).map(|(block, own)| container_table(block, &own.graph)).unwrap_or_default(),
-            processes: processes.map(process_table).unwrap_or_default(),
-            flows: flows.map(flow_table).unwrap_or_default(),
+            containers: containers.zip(own).map_or_default(|(block, own)| container_table(block, &own.graph)),
+            processes: processes.map_or_default(process_table),
+            flows: flows.map_or_default(flow_table),
             summaries: summary_table(
                 others.filter_map(|(session, host)| Some((session.cast_unsigned(), summary(host)?))),
             ),
@@ -312,8 +312,7 @@ fn request_row(sample: &RequestSample) -> [u64; 6] {
     let figures = sample.metrics();
     let rates = sample.rates();
     let protocol = sample.protocol as u64 + 1;
-    let [p50, p99] =
-        [figures.p50_micros, figures.p99_micros].map(|micros| micros.map(Quantized::new).unwrap_or_default());
+    let [p50, p99] = [figures.p50_micros, figures.p99_micros].map(|micros| micros.map_or_default(Quantized::new));
     let [rate, errors, p50, p95, p99] = [rates.rate, rates.errors, p50, rates.latency, p99].map(|rate| rate.0.into());
     [protocol, rate, errors, p50, p95, p99]
 }

@@ -136,7 +136,7 @@ fn describe(moment: &Moment) -> String {
     let listed = moment.unknown.iter().map(|host| (&host.id, host.name.as_str()));
     assert!(unknown.map(|(id, host)| (id, host.graph.name())).eq(listed));
     let hosts = moment.cluster.hosts().map(|(_, host)| {
-        let life = host.life.stale().map(|stale| format!(" {}", stale.state)).unwrap_or_default();
+        let life = host.life.stale().map_or_default(|stale| format!(" {}", stale.state));
         let containers: Vec<_> = host.graph.containers.keys().map(ContainerId::as_str).collect();
         format!("{}{life}({})", host.graph.name(), containers.join(" "))
     });

@@ -65,7 +65,7 @@ impl AddressClaims {
 
     /// Whether these claims of `old` can be wrong for `new`. `flows` are the versions of the changed flows.
     pub(crate) fn are_outdated(&self, old: &HostGraph, new: &HostGraph, flows: &[[Option<&Flow>; 2]]) -> bool {
-        let translation = |flow: Option<&Flow>| flow.map(|flow| self.translation_of(flow)).unwrap_or_default();
+        let translation = |flow: Option<&Flow>| flow.map_or_default(|flow| self.translation_of(flow));
         (&old.host, &old.namespaces, &old.members) != (&new.host, &new.namespaces, &new.members)
             || new.containers.differences(&old.containers).any(|pair| !have_same_claims(pair))
             || new

@@ -52,6 +52,6 @@ impl FlowResolver<'_> {
         self.lists_reports = true;
         let found = self.server(flow, &edge.client);
         self.lists_reports = false;
-        found.map(|found| found.reported_at).unwrap_or_default()
+        found.map_or_default(|found| found.reported_at)
     }
 }

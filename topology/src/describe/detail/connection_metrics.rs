@@ -271,7 +271,7 @@ impl TrafficAggregate {
     pub(super) fn past_requests(relations: &[&Relation], flow_index: &FlowIndex<'_>, ago_ms: u64) -> RequestRates {
         let mut sum = Self { requests_ago_ms: ago_ms, ..Self::default() };
         relations.iter().for_each(|relation| sum.take(relation, flow_index));
-        sum.request_sample().map(RequestSample::rates).unwrap_or_default()
+        sum.request_sample().map_or_default(RequestSample::rates)
     }
 
     pub(super) fn take(&mut self, relation: &Relation, flow_index: &FlowIndex<'_>) {

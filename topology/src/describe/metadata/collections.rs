@@ -139,7 +139,7 @@ fn stale_row(since: Option<Timestamp>) -> Option<MetadataRow> {
 
 /// `80->8080/tcp`, or `80:30080->8080/tcp` with a NodePort.
 fn port(UsedService { port, .. }: UsedService<'_>) -> String {
-    let part = |prefix: &str, number: Option<u16>| number.map(|number| format!("{prefix}{number}")).unwrap_or_default();
+    let part = |prefix: &str, number: Option<u16>| number.map_or_default(|number| format!("{prefix}{number}"));
     format!("{}{}{}/{}", port.port, part(":", port.node_port), part("->", port.target), port.protocol.as_str())
 }
 

@@ -64,7 +64,7 @@ pub(crate) fn image_table(node: &Node, cluster: &Cluster) -> Option<MetadataTabl
         NodeSubject::Container { peer, container, .. } => {
             let image = cluster.host(peer).and_then(|entry| entry.graph.image_of(container));
             let size = size(image.map_or(0, |image| image.size_bytes));
-            let id = container.image_id.as_ref().map(ToString::to_string).unwrap_or_default();
+            let id = container.image_id.as_ref().map_or_default(ToString::to_string);
             let values =
                 [id, image_name(&container.image).into(), image_tag(&container.image).into(), size.clone(), size];
             let rows = IMAGE_ROWS.iter().map(|(_, label)| (*label).to_owned()).zip(values);

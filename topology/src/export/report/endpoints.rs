@@ -103,7 +103,7 @@ fn listener_rows(peer: &HostId, listener: &Listener) -> Vec<(String, String)> {
 /// The rows of a flow. Bytes sent and received are those of the flow's owner.
 fn flow_rows(peer: &HostId, entry: &HostEntry, flow: &Flow) -> Vec<(String, String)> {
     fn text<V: ToString>(value: Option<V>) -> String {
-        value.map(|value| value.to_string()).unwrap_or_default()
+        value.map_or_default(|value| value.to_string())
     }
     let pid = match flow.key.owner {
         FlowOwner::Process(id) => Some(id.pid),

@@ -346,7 +346,7 @@ impl RequestSample {
     /// The values for the metrics of a server.
     #[must_use]
     pub fn rates(&self) -> RequestRates {
-        let rounded = |value: Option<u64>| value.map(Quantized::new).unwrap_or_default();
+        let rounded = |value: Option<u64>| value.map_or_default(Quantized::new);
         RequestRates {
             rate: rounded(self.protocol.is_counted().then_some(self.rate)),
             errors: rounded(self.share(self.recent.failures())),

@@ -41,8 +41,8 @@ impl MetricHistory {
     #[must_use]
     pub fn top(&self) -> TopMetrics {
         TopMetrics {
-            containers: self.containers.iter().next_back().map(top_containers).unwrap_or_default(),
-            processes: self.processes.iter().next_back().map(top_processes).unwrap_or_default(),
+            containers: self.containers.iter().next_back().map_or_default(top_containers),
+            processes: self.processes.iter().next_back().map_or_default(top_processes),
             disks: self.disks().next_back(),
         }
     }

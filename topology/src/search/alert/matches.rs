@@ -96,7 +96,7 @@ fn of_number(name: &str, field: NumberField, value: f64, node: &Node, host: &Hos
     let text = field.unit().text(value);
     let (metric, values) = match name {
         "disk" => {
-            let path = host.metrics.fullest_disk().map(|disk| format!(" {}", disk.object)).unwrap_or_default();
+            let path = host.metrics.fullest_disk().map_or_default(|disk| format!(" {}", disk.object));
             // df(1) rounds up too.
             (format!("Disk{}", path.trim_end()), format!("is {}% full", value.ceil()))
         }

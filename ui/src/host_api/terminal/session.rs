@@ -14,11 +14,12 @@ use host_controls::{
     TerminalSession as ProgramSession, TerminalSize,
 };
 use hyper::upgrade::Upgraded;
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, copy, simplex, sink};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, copy, sink};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
+use tokio_util::io::simplex;
 use tracing::debug;
 
 use super::IDLE_MAX;
@@ -183,7 +184,7 @@ async fn converse(
     let now = Instant::now();
     let progress = ClientProgress { last_seen: now, typed: now, processed: 0, is_input_waiting: false };
     let progress = watch::Sender::new(progress);
-    let (typed, keyboard) = simplex(INPUT_BYTES_MAX);
+    let (keyboard, typed) = simplex::new(INPUT_BYTES_MAX);
     let sender = OutputSender {
         window: window.map(|window| window.min(WINDOW_MAX)),
         client: progress.subscribe(),

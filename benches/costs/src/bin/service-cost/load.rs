@@ -38,7 +38,7 @@ impl ConnectedTenant {
             self.changes.spawn(async move {
                 let mut ticks = interval(every);
                 ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-                for step in 0.. {
+                for step in 0..u32::MAX {
                     ticks.tick().await;
                     host.publish(shape.churn(step)).await;
                 }

@@ -14,7 +14,7 @@ async fn listener<F: Future<Output = io::Result<()>> + Send + 'static>(
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {
-        for number in 0.. {
+        for number in 0..usize::MAX {
             tokio::spawn(serve(number, listener.accept().await.unwrap().0.into()));
         }
     });

@@ -31,7 +31,7 @@ fn tls(name: &str, years: (i32, i32), is_self_signed: bool) -> (TlsAcceptor, Str
         let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate().unwrap()).unwrap();
         (params.signed_by(&key, &authority).unwrap().der().clone(), authority.pem())
     };
-    let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    let config = ServerConfig::builder_with_provider(outbound::crypto_provider())
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()

@@ -5,8 +5,8 @@
 
 use std::net::IpAddr;
 
+use libc::NETLINK_NETFILTER;
 use netlink_packet_core::{NLA_F_NESTED, NLM_F_DUMP, NLM_F_REQUEST};
-use netlink_sys::protocols::NETLINK_NETFILTER;
 use topology::model::fact::Protocol;
 
 use super::parse::{ENTRY_GET, attribute, parse, protocol};

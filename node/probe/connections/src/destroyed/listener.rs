@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd};
 
 use flows::{SocketCookie, TcpInfo};
+use libc::NETLINK_SOCK_DIAG;
 use netlink_packet_core::Parseable;
 use netlink_packet_sock_diag::inet::InetResponseHeader;
-use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use rustix::io::Errno;
 use topology::model::fact::Direction;
 

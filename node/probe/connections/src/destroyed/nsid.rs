@@ -9,8 +9,8 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use libc::NETLINK_ROUTE;
 use netlink_packet_core::{NLM_F_ACK, NLM_F_REQUEST, NLMSG_ERROR, NetlinkBuffer, NlasIterator};
-use netlink_sys::protocols::NETLINK_ROUTE;
 use rustix::io::Errno;
 use topology::{Netns, ProcessId};
 

@@ -163,7 +163,7 @@ impl RequestCounter {
     pub fn take_rows(&mut self) -> Vec<RequestRow> {
         self.round = self.round.wrapping_add(1);
         // If this fails, the programs only take samples earlier.
-        let _ = self.rounds.set(0, self.round, 0);
+        let _ = self.rounds.set(0, &self.round, 0);
         Vec::from_iter(self.visitors.keys().map_while(Result::ok))
             .iter()
             .for_each(|key| drop(self.visitors.remove(key)));

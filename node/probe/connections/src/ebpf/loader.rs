@@ -17,7 +17,7 @@ pub(super) fn load<T>(
     one_at_a_time(|| {
         let mut loader = new_loader();
         let btf = Btf::from_sys_fs().map_err(|error| LoadError::without_btf(&error))?;
-        loader.btf(Some(&btf));
+        loader.btf(&btf);
         for (name, value) in constants {
             loader.override_global(name, value, true);
         }
@@ -51,8 +51,6 @@ fn one_at_a_time<T>(load: impl FnOnce() -> Result<T, LoadError>) -> Result<T, Lo
 
 fn new_loader<'a>() -> EbpfLoader<'a> {
     let mut loader = EbpfLoader::new();
-    // `EbpfLoader::new` has already parsed the types of the whole kernel. To save memory, they are dropped here.
-    loader.btf(None);
     // With this level, the log has only the reason of a rejection. A trace of all instructions can exceed the size of the log, and
     // older kernels then omit the reason.
     loader.verifier_log_level(VerifierLogLevel::STATS);

@@ -139,7 +139,7 @@ impl Tracer {
 
     fn drain_into(&mut self, ended: &mut Vec<EndedConnections>) -> Result<Drained, Failure> {
         self.drain_count = self.drain_count.wrapping_add(1);
-        self.drains.set(0, self.drain_count, 0)?;
+        self.drains.set(0, &self.drain_count, 0)?;
         let ended_count = self.sum(ENDED)?;
         if std::mem::replace(&mut self.ended_count, ended_count) != ended_count {
             let read = self.switch_maps()?;
@@ -253,7 +253,7 @@ impl Tracer {
         // The program keeps a limited number of tasks, and forgets the one that was unused for longest. So the task of this
         // process may be missing.
         let stored = self.tasks.get(process, 0).ok();
-        let (ancestors, name) = stored.map(|task| self.ticks.task(&task)).unwrap_or_default();
+        let (ancestors, name) = stored.map_or_default(|task| self.ticks.task(&task));
         Some(Arc::new(Task { id, ancestors, name }))
     }
 

@@ -1,5 +1,5 @@
+use libc::NETLINK_SOCK_DIAG;
 use netlink_packet_core::{NLM_F_ACK, NLM_F_REQUEST};
-use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 
 use super::*;
 

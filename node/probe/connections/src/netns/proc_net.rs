@@ -70,7 +70,7 @@ fn endpoint(text: &str) -> Option<SocketAddr> {
         8 => IpAddr::from(Ipv4Addr::from(word(0)?)),
         32 => {
             let mut octets = [0; 16];
-            for (at, chunk) in octets.chunks_exact_mut(4).enumerate() {
+            for (at, chunk) in octets.as_chunks_mut::<4>().0.iter_mut().enumerate() {
                 chunk.copy_from_slice(&word(at)?);
             }
             IpAddr::from(Ipv6Addr::from(octets))

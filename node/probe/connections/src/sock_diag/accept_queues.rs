@@ -2,9 +2,9 @@
 
 use std::net::SocketAddr;
 
+use libc::NETLINK_SOCK_DIAG;
 use netlink_packet_core::Parseable;
 use netlink_packet_sock_diag::inet::InetResponseHeader;
-use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 
 use super::{SocketQuery, address};
 use crate::netlink;

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use netlink_sys::protocols::NETLINK_SOCK_DIAG;
+use libc::NETLINK_SOCK_DIAG;
 
 use super::message::parse_responses;
 use super::request::look_up;

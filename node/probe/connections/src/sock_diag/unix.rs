@@ -5,13 +5,13 @@
 
 use std::sync::Arc;
 
+use libc::NETLINK_SOCK_DIAG;
 use netlink_packet_core::{NLM_F_DUMP, NLM_F_REQUEST, NlasIterator, Parseable};
 use netlink_packet_sock_diag::constants::{
     AF_UNIX, SOCK_DGRAM, TCP_LISTEN, UDIAG_SHOW_NAME, UDIAG_SHOW_PEER, UDIAG_SHOW_VFS, UNIX_DIAG_NAME, UNIX_DIAG_PEER,
     UNIX_DIAG_VFS,
 };
 use netlink_packet_sock_diag::unix::UnixResponseHeader;
-use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 
 use super::request::SOCK_DIAG_BY_FAMILY;
 use crate::netlink;

@@ -98,17 +98,17 @@ impl EbpfSource {
 
     /// Takes the attempts to connect since the last call.
     pub(crate) fn take_attempts(&mut self) -> Vec<ConnectAttempts> {
-        self.tracer.as_mut().map(|(tracer, _)| tracer.take_attempts()).unwrap_or_default()
+        self.tracer.as_mut().map_or_default(|(tracer, _)| tracer.take_attempts())
     }
 
     /// Takes the UDP sockets that were closed since the last call.
     pub(crate) fn take_closed_udp(&mut self) -> Vec<ClosedUdpSocket> {
-        self.tracer.as_mut().map(|(tracer, _)| tracer.take_closed_udp()).unwrap_or_default()
+        self.tracer.as_mut().map_or_default(|(tracer, _)| tracer.take_closed_udp())
     }
 
     /// Takes one socket of each network namespace from the last list of [`holders`](Self::holders).
     pub(crate) fn take_oldest_sockets(&mut self) -> BTreeMap<Netns, HeldSocket> {
-        self.tracer.as_mut().map(|(tracer, _)| tracer.take_oldest_sockets()).unwrap_or_default()
+        self.tracer.as_mut().map_or_default(|(tracer, _)| tracer.take_oldest_sockets())
     }
 
     /// The connections that ended since the last call. Adds the state of the source to `updates` if it changed. Loads the

@@ -117,7 +117,7 @@ impl Peer {
 
     /// The content of all its files.
     pub(super) fn stored(&self, now: Timestamp) -> String {
-        let announcements = self.notifier.as_ref().map(|notifier| notifier.delivery.saved()).unwrap_or_default();
+        let announcements = self.notifier.as_ref().map_or_default(|notifier| notifier.delivery.saved());
         let files = (self.settings.stored(now), self.roster.stored(now), self.tracker.saved(), announcements);
         serde_json::to_string(&files).unwrap()
     }

@@ -79,7 +79,7 @@ impl FollowedLogs {
         let most_urgent = due.into_iter().max_by(|(one, _), (other, _)| one.total_cmp(other));
         if let Some((_, log)) = most_urgent.filter(|(urgency, _)| *urgency >= 1.0) {
             log.requested_at = Some(now.uptime);
-            let since = log.memory.last_line().map(Timestamp::from).unwrap_or_default().min(now.at);
+            let since = log.memory.last_line().map_or_default(Timestamp::from).min(now.at);
             requests.push(LogRequest { since, ..LogRequest::newest_lines(log.container.clone()) });
         }
     }
@@ -191,7 +191,7 @@ impl FollowedLogs {
                 memory
             }
             None if logs.len() >= REPLICAS_MAX => return,
-            None => logs.first().map(|log| log.memory.for_other_replica()).unwrap_or_default(),
+            None => logs.first().map_or_default(|log| log.memory.for_other_replica()),
         };
         if self.make_room() {
             let container = container.id.clone();
@@ -228,7 +228,7 @@ impl Log {
     fn urgency(&self, now: Moment, timing: &Timing) -> f64 {
         let Some(requested_at) = self.requested_at else { return f64::MAX };
         let waited = now.since(requested_at);
-        let last_line = self.memory.last_line().map(Timestamp::from).unwrap_or_default();
+        let last_line = self.memory.last_line().map_or_default(Timestamp::from);
         let silence = Duration::from_secs(last_line.seconds_until(now.at)).saturating_sub(waited);
         let pause = if self.failures > 0 {
             timing.burst
