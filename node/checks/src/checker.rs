@@ -150,6 +150,10 @@ impl Checker {
         for monitor in self.saved.monitors.values_mut().filter(|monitor| monitor.look_up == LookUpStage::Done) {
             locate(monitor, cluster, &host.graph, &listeners);
             monitor.resume(now, &self.timing);
+            // An older success of this host would put the blame on the network of the other one.
+            if monitor.site.is_given() && is_pending_on_any_host(&monitor.site, cluster) {
+                monitor.recheck(now.uptime, &self.timing);
+            }
         }
         if self.finds_sites {
             self.saved.ports.follow(host, now.at);
@@ -397,6 +401,13 @@ fn locate(monitor: &mut Monitor, cluster: &Cluster, own: &HostGraph, listeners: 
         graph.peer == own.peer && address.ip().is_loopback() && Some(it.listener.key.netns) != own.host.netns
     };
     monitor.routes = Vec::from_iter(reachable.filter(is_forwarded).map(|reachable| Route::to(reachable, false)));
+}
+
+/// Whether a host has seen the first failures of a site, and is about to confirm its outage.
+fn is_pending_on_any_host(site: &Site, cluster: &Cluster) -> bool {
+    let key = site.key();
+    let live = cluster.hosts().filter(|(_, host)| host.life.is_live());
+    live.filter_map(|(_, host)| host.graph.sites.get(&key)).any(|site| site.state == SiteState::Pending)
 }
 
 /// The workloads that have just failed a request, and those at both ends of a symptom.

@@ -102,6 +102,22 @@ fn two_hosts_run_a_check_within_seconds_and_keep_it_when_others_join() {
 }
 
 #[test]
+fn no_host_vouches_for_a_site_with_a_check_from_before_its_outage() {
+    for joined_at in 4..64 {
+        let mut mesh = Mesh::of(1, URL, None);
+        mesh.run(joined_at);
+        mesh.join("later", SharedChecks::All);
+        mesh.run(3);
+        assert_eq!(mesh.hosts_with(Up).len(), 2);
+        mesh.status = 500;
+        while !mesh.was_down {
+            mesh.run(1);
+        }
+        assert_eq!(mesh.hosts_with(Up), BTreeSet::new(), "joined after {joined_at} s");
+    }
+}
+
+#[test]
 fn hosts_without_room_leave_a_check_to_the_others() {
     let mut mesh = Mesh::of(2, URL, None);
     let site = |number| Fact::Site(Site::new(format!("tcp://db:{number}"), SiteSource::Given, Timestamp(0)));
