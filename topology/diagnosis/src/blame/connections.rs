@@ -104,7 +104,7 @@ fn wrong_destination(failed @ Failed { client, edge, since, .. }: &Failed<'_>) -
     let predicate = services::missing_port(failed).unwrap_or_else(|| seen_by_client(&client.name, edge));
     let kind = if edge.lost.is_empty() { Kind::FailingDestination } else { Kind::WrongDestination };
     let mut finding = Finding::new((*client).clone(), Statement::new(kind, predicate), *since);
-    finding.evidence.push(format!("scope has seen no working connection to {}", edge.destination));
+    finding.evidence.push(format!("scope has no record of a working connection to {}", edge.destination));
     if !edge.lost.is_empty() {
         let lost = listed(&edge.lost);
         finding.evidence.push(format!(
