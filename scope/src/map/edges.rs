@@ -197,7 +197,8 @@ fn notes_of_requests(requests: &RequestMetrics) -> impl Iterator<Item = String> 
     let waiting =
         requests.waited_micros.map(|micros| format!("{} waiting for up to {}", requests.waiting, latency(micros)));
     let incomplete = requests.incomplete.then(|| "some requests are not counted".to_owned());
-    [error, waiting, incomplete].into_iter().flatten()
+    let sampled = requests.sampled.then(|| "requests are sampled".to_owned());
+    [error, waiting, incomplete, sampled].into_iter().flatten()
 }
 
 /// The table with its header.
@@ -297,6 +298,13 @@ mod tests {
         let response = json!({"edges": [edge("a;<container>"), edge("b;<container>")]});
         let names = names().into_keys().map(|id| (id, "db1/web".to_owned())).collect();
         assert_eq!(of_view(&parsed(&response), &names).len(), 1);
+    }
+
+    #[test]
+    fn estimated_numbers_of_requests_are_marked() {
+        let requests = json!({"protocol": "http", "sampled": true});
+        let edge = Edge { requests: Some(parsed(&requests)), ..Edge::default() };
+        assert_eq!(notes(&edge), "requests are sampled");
     }
 
     #[test]
