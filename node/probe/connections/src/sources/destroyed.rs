@@ -46,7 +46,7 @@ impl DestroyedSocketSource {
 
     /// The problem of this source at `now`. `None` if the source works, or if it is not needed.
     pub(crate) fn problem(&self, now: Instant) -> Option<String> {
-        self.budget.problem(now, "some of their edges").or_else(|| self.problem_of_listener(now))
+        self.budget.problem(now, "some of their edges and traffic").or_else(|| self.problem_of_listener(now))
     }
 
     fn problem_of_listener(&self, now: Instant) -> Option<String> {
@@ -122,5 +122,39 @@ fn ended(connection: &DestroyedConnection, known: Option<Direction>) -> EndedCon
         last_client_ports: vec![client.port()],
         totals: TrafficTotals::of_one(counters),
         rtt_micros: counters.rtt_micros,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    mod needs_root {
+        use std::net::{TcpListener, TcpStream};
+
+        use testwait::{ensure, wait_for};
+
+        use super::super::*;
+        use crate::netns::tests::ourselves;
+
+        #[test]
+        #[ignore = "needs root: run `make unit-as-root`"]
+        fn too_many_notifications_pause_the_listener_and_are_reported() {
+            let start = Instant::now();
+            let mut source = DestroyedSocketSource::new(Path::new("/proc"));
+            // With this cost, one notification exceeds the budget of any machine.
+            source.budget = EventBudget::new(KernelEvents { cost: Duration::from_secs(3600), ..NOTIFICATIONS }, start);
+            let is_listening_at = |source: &mut DestroyedSocketSource, now| {
+                source.take(now, true, &ourselves(), &NetnsScans::default(), &NetnsClassifiers::default(), &mut vec![]);
+                source.feed.is_some()
+            };
+            let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+            let busy = start + Duration::from_secs(20);
+            wait_for("a pause", || {
+                drop((TcpStream::connect(listener.local_addr().unwrap()).unwrap(), listener.accept().unwrap()));
+                ensure(!is_listening_at(&mut source, busy), || "it still listens".to_owned())
+            });
+            assert!(source.is_active());
+            assert!(source.problem(busy).is_some_and(|problem| problem.starts_with("too many short connections")));
+            assert!(is_listening_at(&mut source, busy + Duration::from_secs(30)));
+        }
     }
 }
