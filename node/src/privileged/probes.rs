@@ -103,8 +103,8 @@ pub(crate) fn start(
     if config.names {
         tasks.spawn(names::spawn(names, updates.clone(), wanted, tasks.stop()));
     } else {
-        let reason = "switched off by --no-names or --local: addresses outside the cluster have no names, and services are \
-                      recognised only by their networks";
+        let reason = "switched off by --no-names or --local: failing DNS look-ups are not noticed, addresses outside the \
+                      cluster have no names, and services are recognised only by their networks";
         tasks.spawn(report_disabled_source(updates.clone(), SourceId::Names, reason.to_owned()));
     }
     if config.systemd {

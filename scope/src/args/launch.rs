@@ -144,7 +144,7 @@ pub(crate) struct LaunchArgs {
     /// Do not find out the DNS names of remote addresses
     ///
     /// By default, scope reads DNS answers from the network and looks up the names of other addresses. Without names,
-    /// services outside the cluster appear as The Internet.
+    /// services outside the cluster appear as The Internet, and failing look-ups are not noticed.
     #[arg(long, env = "SCOPE_NO_NAMES")]
     pub(crate) no_names: bool,
 
