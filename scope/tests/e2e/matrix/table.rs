@@ -73,5 +73,5 @@ fn note(words: String, notes: &mut Vec<String>) -> usize {
 
 fn capitalised(text: &str) -> String {
     let mut letters = text.chars();
-    letters.next().map(|first| first.to_uppercase().chain(letters).collect()).unwrap_or_default()
+    letters.next().map_or_default(|first| first.to_uppercase().chain(letters).collect())
 }
