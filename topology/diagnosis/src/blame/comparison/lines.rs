@@ -221,8 +221,11 @@ fn of_ended_traffic<'g>(graph: &Graph<'_>, server: &'g Subject, node: &Node) -> 
     let ended = edges
         .filter_map(|(client, node, edge)| Some((client, node, edge.ended_at.filter(|_| edge.steady.is_empty())?)));
     let (client, of_client, at) = ended.max_by_key(|(.., at)| *at)?;
-    let weight = if of_client.findings.iter().any(Finding::makes_wait) { POSSIBLE_CAUSE } else { HINT };
-    let text = format!("the steady traffic from {client} to {server} has ceased for at least 15 s");
+    let (weight, text) = if of_client.findings.iter().any(Finding::makes_wait) {
+        (POSSIBLE_CAUSE, format!("after steady traffic, {client} had no responses from {server} for at least 15 s"))
+    } else {
+        (HINT, format!("the steady traffic from {client} to {server} has ceased for at least 15 s"))
+    };
     Some(Line::new(server, DifferenceKind::Traffic, at, text, weight))
 }
 
